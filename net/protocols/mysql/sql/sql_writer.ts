@@ -138,6 +138,7 @@ export class SqlWriter implements Context {
   readonly warnings: Warning[] = [];
   readonly usedTables: UsedTable[] = [];
   isDefinition = false;
+  isTrigger = false;
   isFilter = false;
   isWrite = false;
   /** Whether the statement is an INSERT, UPDATE or DELETE without IGNORE. */

@@ -1,10 +1,11 @@
 /** Helpers for expressions and queries that are stored in the schema. */
+import { MysqlFailure } from "../../failure.ts";
 import { isTemporal, type MysqlType } from "../../values/types.ts";
 import { checksumOf, type Note, noteText } from "../definition/notes.ts";
 import { convert, forSqlite } from "../expressions/conversions.ts";
-import { constant, type Value } from "../expressions/value.ts";
+import { constant, operand, sqlValueOf, type Value } from "../expressions/value.ts";
 import type { Token } from "../grammar/statement.ts";
-import { plainName, toText } from "../literals.ts";
+import { plainName, quoted, toBinary, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column } from "../table_facts.ts";
 import { conditionOf } from "./select.ts";
@@ -61,7 +62,7 @@ export function checkText(writer: SqlWriter, tokens: Tokens): string {
 }
 
 /** Converts a value to the form in which a column stores it, using only built-in SQL. */
-export function storedIn(writer: SqlWriter, value: Value, { type, isMarked }: Column): Value {
+export function storedIn(writer: SqlWriter, value: Value, { name, type, isMarked }: Column): Value {
   const isConverted = isMarked && type.kind !== "json" &&
     !(type.kind === "text" && type.members !== undefined);
   if (isMarked && type.kind === "json" && typeof value.constant === "string" && value.type.kind === "text") {
@@ -70,9 +71,29 @@ export function storedIn(writer: SqlWriter, value: Value, { type, isMarked }: Co
   if (!isConverted) {
     return forSqlite(writer, type.kind === "text" || type.kind === "json" ? value : value.extracted ?? value);
   }
+  if (writer.isTrigger && isTemporal(type)) return checkedTemporal(value, convert(writer, value, type), name);
   // MySQL rounds a numeric string when it stores it, but truncates it in a cast.
   const isRounded = type.kind === "integer" && value.type.kind === "text";
   return convert(writer, isRounded ? convert(writer, value, { kind: "decimal", scale: 0 }) : value, type);
+}
+
+/** SQLite reads only ISO dates and times. It would store NULL for `2020/01/02`, and read `200102` as a Julian day. */
+function checkedTemporal(given: Value, converted: Value, column: string): Value {
+  const { type } = given;
+  if (given.constant !== undefined || isTemporal(type) || type.kind === "null" || type.kind === "unknown") {
+    return converted;
+  }
+  const isTime = converted.type.kind === "time";
+  const form = isTime ? "03:04:05" : "2026-01-02 or 2026-01-02 03:04:05";
+  const failure = new MysqlFailure(
+    1292,
+    "22007",
+    `Incorrect value for column '${column}': a trigger can convert only the form ${form}`,
+  );
+  const value = operand(type.kind === "json" ? sqlValueOf(given) : given);
+  const parsed = `iif(CAST(${value} AS TEXT) GLOB '${isTime ? "*:*" : "????-*"}', ${converted.sql}, NULL)`;
+  const raise = `RAISE(ABORT, ${quoted(toBinary(failure.encoded))})`;
+  return { sql: `iif(${value} IS NULL, NULL, coalesce(${parsed}, ${raise}))`, type: converted.type };
 }
 
 /** Returns a column type that can hold every value of an expression, or an empty string if the type is unknown. */

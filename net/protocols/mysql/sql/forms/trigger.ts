@@ -39,6 +39,7 @@ interface Trigger {
 
 /** @param tokens the tokens from TRIGGER on */
 export function createTrigger(writer: SqlWriter, tokens: Tokens, translate: Translate): void {
+  writer.isTrigger = true;
   const isConditional = isNext(tokens, 1, "IF", "NOT", "EXISTS");
   const name = tableNameAt(tokens, isConditional ? 4 : 1);
   const [timing, event] = [tokens[name.end]?.word ?? "", tokens[name.end + 1]?.word ?? ""];

@@ -46,7 +46,7 @@ interface SchemaBrowserOptions {
 }
 
 /** Matches a query that may select a size, by name or with `*`. */
-const ASKS_FOR_SIZES = /TABLE_ROWS|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*/i;
+const ASKS_FOR_SIZES = /TABLE_ROWS|DATA_FREE|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*/i;
 /** Matches the name or pattern in SHOW TABLE STATUS, which some tools run for each table. */
 const STATUS_FILTER = /\) WHERE\s+`?Name`?\s*(?:=|LIKE)\s*'([^']*)'(?: ESCAPE '\\')?$/i;
 const LISTS_DATABASES = /\bSCHEMATA\b/i;

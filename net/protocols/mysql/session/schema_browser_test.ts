@@ -48,3 +48,18 @@ Deno.test("SHOW describes the server and its system schemas", async () => {
   match(String(await a.query("SHOW TABLES FROM mysql")), /user/);
   await a.run("SELECT * FROM mysql.user");
 });
+
+Deno.test("DATA_FREE and OPTIMIZE TABLE report the space that VACUUM returns", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  const query = "SELECT DATA_FREE FROM information_schema.TABLES";
+  await a.run("CREATE TABLE large SELECT REPEAT('x', 100000) AS v", "DROP TABLE large");
+  const bytes = Number(await a.query("PRAGMA freelist_count")) * 4_096;
+  await a.expect(query, String(bytes));
+  match(
+    String(await a.query("OPTIMIZE TABLE t")),
+    new RegExp(`note,.* ${bytes} free bytes.*VACUUM.*status,OK$`),
+  );
+  await a.expect(`VACUUM; ${query}`, "0");
+  match(String(await a.query("OPTIMIZE TABLE t")), /Not needed/);
+});

@@ -150,7 +150,7 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     DATA_LENGTH: sizeAt(2),
     MAX_DATA_LENGTH: "iif(type = 'view', NULL, 0)",
     INDEX_LENGTH: sizeAt(3),
-    DATA_FREE: "iif(type = 'view', NULL, 0)",
+    DATA_FREE: sizeAt(4),
     AUTO_INCREMENT: "(SELECT c.seq + 1 FROM schema_counters c WHERE c.name = t.name)",
     ...empty("CREATE_TIME UPDATE_TIME CHECK_TIME"),
     TABLE_COLLATION:

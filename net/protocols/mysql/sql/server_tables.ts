@@ -8,6 +8,9 @@ import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.
 /** Maps each column name to its SQL expression, in column order. */
 export type Columns = Readonly<Record<string, string>>;
 
+/** The size of a database's unused pages. */
+export const FREE_BYTES = "(SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size)";
+
 export function empty(names: string): Columns {
   return Object.fromEntries(names.split(" ").map((name) => [name, "NULL"]));
 }

@@ -1,10 +1,18 @@
 /** Estimates the row counts and sizes of tables from a sample of their rows, because SQLite stores neither. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
+import { FREE_BYTES } from "../sql/server_tables.ts";
 import { quotedName } from "../sql/literals.ts";
 import { rowsOf } from "./table_columns.ts";
 
-export type TableSize = readonly [rowCount: number, rowBytes: number, dataBytes: number, indexBytes: number];
+/** As for tables that share a tablespace in MySQL, `freeBytes` is the free space of the whole file. */
+export type TableSize = readonly [
+  rowCount: number,
+  rowBytes: number,
+  dataBytes: number,
+  indexBytes: number,
+  freeBytes: number,
+];
 
 /** The count is exact up to this many rows. The limit keeps a listing of hundreds of tables fast. */
 const SAMPLE_ROWS = 200;
@@ -20,7 +28,8 @@ const TABLES =
   `SELECT hex(l.name), l.name, l.wr, (SELECT page_count * page_size FROM pragma_page_count, pragma_page_size),
     (SELECT json_group_array(json_array(c.name, (SELECT count(*) FROM pragma_index_list(l.name) i,
         pragma_index_info(i.name) k WHERE i.origin <> 'pk' AND k.cid = c.cid)))
-      FROM pragma_table_info(l.name) c WHERE c.cid < ${COLUMNS_MAX})
+      FROM pragma_table_info(l.name) c WHERE c.cid < ${COLUMNS_MAX}),
+    ${FREE_BYTES}
   FROM pragma_table_list l WHERE l.schema = 'main' AND l.type = 'table' AND (?1 IS NULL OR l.name = ?1 OR l.name LIKE ?1 ESCAPE '\\')
     AND l.name NOT GLOB 'sqlite_*' AND l.name NOT GLOB 'walraft_*'`;
 
@@ -46,7 +55,7 @@ export async function tableSizes(
       throw error;
     });
     for (const [at, sample] of samples.entries()) {
-      const [key, , , fileBytes] = part[at]!;
+      const [key, , , fileBytes, , freeBytes] = part[at]!;
       const [estimate = 0, rowBytes = 0, indexBytes = 0] = sample.map(Number);
       const count = Math.round(Math.min(estimate, Math.max(SAMPLE_ROWS, Number(fileBytes) / rowBytes)));
       const total = (bytes: number): number => Math.ceil(count * bytes / PAGE_BYTES) * PAGE_BYTES;
@@ -55,6 +64,7 @@ export async function tableSizes(
         Math.round(rowBytes),
         Math.max(total(rowBytes), PAGE_BYTES),
         total(indexBytes),
+        Number(freeBytes),
       ];
     }
   }

@@ -5,6 +5,7 @@ import { listOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { tableNameAt } from "../grammar/tables.ts";
 import { plainName, quoted, quotedName, toBinary, toText } from "../literals.ts";
+import { FREE_BYTES } from "../server_tables.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
@@ -31,11 +32,11 @@ export interface Analysis {
   readonly report: (problems: ReadonlyMap<string, NotAnalyzed>) => string;
 }
 
-/** The type and text of a result row, as binary strings. */
-type Message = readonly [type: string, text: string];
+/** The type of a result row and the SQL for its text, as binary strings. */
+type Message = readonly [type: string, sql: string];
 
-const OK: Message = ["status", "OK"];
-const FAILED: Message = ["status", "Operation failed"];
+const OK: Message = ["status", "'OK'"];
+const FAILED: Message = ["status", "'Operation failed'"];
 const OPTION = /^(?:QUICK|FAST|MEDIUM|EXTENDED|CHANGED|USE_FRM|FOR)$/;
 
 /** Translates CHECK TABLE and REPAIR TABLE, which read the whole table and its indexes. */
@@ -54,7 +55,11 @@ export function check(writer: SqlWriter, tokens: Tokens): void {
 }
 
 export function optimize(writer: SqlWriter, tokens: Tokens): void {
-  const note: Message = ["note", "Not needed: free pages are reused automatically"];
+  const note: Message = [
+    "note",
+    `coalesce('The database has ' || nullif(${FREE_BYTES}, 0) || ' free bytes, which new rows reuse; '
+      || 'run VACUUM to shrink its file', 'Not needed: free pages are reused automatically')`,
+  ];
   const rows = tablesOf(writer, tokens).flatMap((table) => reportRows(table, "optimize", [note, OK]));
   writer.add(rows.join(" UNION ALL "));
 }
@@ -78,7 +83,7 @@ export function analyze(writer: SqlWriter, tokens: Tokens): void {
 
 function messagesOf(problem: NotAnalyzed | undefined): readonly Message[] {
   if (problem === undefined) return [OK];
-  const text = toBinary(problem.message);
+  const text = quoted(toBinary(problem.message));
   return problem.isError ? [["Error", text], FAILED] : [["note", text], OK];
 }
 
@@ -90,9 +95,9 @@ function reportRows(table: Named, action: string, messages: readonly Message[]):
     `SELECT ${title} AS "Table", ${quoted(action)} AS Op, ${quoted(type)} AS Msg_type, ${sql} AS Msg_text
       WHERE ${condition}`;
   return [
-    ...messages.map(([type, text]) => row(type, quoted(text), found)),
+    ...messages.map(([type, sql]) => row(type, sql, found)),
     row("Error", `'Table ''' || ${title} || ''' doesn''t exist'`, `NOT ${found}`),
-    row(FAILED[0], quoted(FAILED[1]), `NOT ${found}`),
+    row(...FAILED, `NOT ${found}`),
   ];
 }
 

@@ -47,10 +47,10 @@ Deno.test("strings are case-insensitive unless the column or table specifies oth
       ),
       [
         ["id", null],
-        ["a", "utf8mb4_general_ci"],
+        ["a", "utf8mb4_unicode_ci"],
         ["b", "utf8mb4_bin"],
         ["c", "utf8mb4_bin"],
-        ["d", "utf8mb4_general_ci"],
+        ["d", "utf8mb4_unicode_ci"],
         ["e", null],
       ],
     );

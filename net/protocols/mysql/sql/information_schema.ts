@@ -6,14 +6,15 @@
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { TRANSIENT_TABLES } from "../../../common/transient_tables.ts";
 import { MysqlFailure } from "../failure.ts";
-import { CASE_SENSITIVE, HIDDEN } from "./definition/marker.ts";
+import { COLLATION_NAMES } from "./definition/collations.ts";
+import { HIDDEN, markedCollationSql } from "./definition/marker.ts";
 import { NOW_WITH_FRACTION } from "./definition/names.ts";
 import { PREFIX_SUFFIX } from "./definition/prefix_keys.ts";
 import { TABLE_MARKER } from "./table_facts.ts";
 import { quoted } from "./literals.ts";
 import { PREFIX } from "../functions/mysql_functions.ts";
 import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.ts";
-import { type Columns, empty, SERVER_TABLES, systemNameOf } from "./server_tables.ts";
+import { charsetSql, type Columns, empty, SERVER_TABLES, systemNameOf } from "./server_tables.ts";
 import { positionOf, splitList } from "./top_level.ts";
 import { materializedIn } from "./schema_condition.ts";
 
@@ -106,7 +107,7 @@ function withFacts(sql: string): string {
 const PARSERS =
   `key_parsers AS (SELECT name, ${PREFIX}key_note(sql) ->> 'parser' AS parser FROM main.sqlite_schema WHERE type = 'index')`;
 
-/** It also needs the collations that these tables report as the default one. */
+/** The declared orders of tables, and of the columns that differ from their tables. */
 const ordersText = (isAvailable: boolean): string =>
   `declared_orders AS NOT MATERIALIZED (SELECT s.name AS of_table, c.key AS of_column, c.value AS name
     FROM main.sqlite_schema s, json_each(${isAvailable ? `${PREFIX}declared_orders(s.sql)` : "NULL"}) c
@@ -117,6 +118,9 @@ const DATABASE = "$database";
 /** The arguments for functions that extract column details found only in the CREATE TABLE text. */
 const OF_COLUMN = "(definition, c.name)";
 const IGNORES_CASE = `${PREFIX}ignores_case${OF_COLUMN}`;
+/** The collation that gives a case-insensitive column its order: its own, or else its table's. */
+const COLUMN_ORDER = `coalesce(iif(instr(definition, ' order 1 '), (SELECT d.name FROM declared_orders d
+  WHERE d.of_table = c.of_table AND d.of_column IN (c.name, '') ORDER BY d.of_column DESC), NULL), '${COLLATION_NAMES.unicode}')`;
 /** Matches the triggers that implement `ON UPDATE CURRENT_TIMESTAMP`. See `definition/names.ts`. */
 const TIMESTAMP_TRIGGER = `k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%'
     AND replace(k.sql, ${
@@ -153,8 +157,9 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
     DATA_FREE: sizeAt(4),
     AUTO_INCREMENT: "(SELECT c.seq + 1 FROM schema_counters c WHERE c.name = t.name)",
     ...empty("CREATE_TIME UPDATE_TIME CHECK_TIME"),
-    TABLE_COLLATION:
-      `iif(type = 'view', NULL, iif(instr(definition, '${CASE_SENSITIVE}'), '${EXACT_COLLATION}', '${COLLATION}'))`,
+    TABLE_COLLATION: `iif(type = 'view', NULL, ${
+      markedCollationSql((marker) => `instr(definition, '${marker}')`)
+    })`,
     CHECKSUM: "NULL",
     CREATE_OPTIONS: "iif(type = 'view', NULL, '')",
     TABLE_COMMENT:
@@ -189,9 +194,9 @@ const TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]
       `CASE WHEN type LIKE '%int' THEN 0 WHEN type = 'decimal' OR ${HAS_PLACES} THEN CAST(substr(size, instr(size || ',', ',') + 1) AS INTEGER) END`,
     DATETIME_PRECISION:
       "iif(type IN ('datetime', 'timestamp', 'time'), CAST(substr(size, 2) AS INTEGER), NULL)",
-    CHARACTER_SET_NAME: `iif(${IN_TEXT}, '${CHARSET}', NULL)`,
+    CHARACTER_SET_NAME: `iif(${IN_TEXT}, ${charsetSql(COLUMN_ORDER)}, NULL)`,
     COLLATION_NAME:
-      `iif(${IN_TEXT}, iif(of_type = 'view' AND view_collation IS NOT 'sensitive' OR ${IGNORES_CASE}, '${COLLATION}', '${EXACT_COLLATION}'), NULL)`,
+      `iif(${IN_TEXT}, iif(of_type = 'view' AND view_collation IS NOT 'sensitive' OR ${IGNORES_CASE}, ${COLUMN_ORDER}, '${EXACT_COLLATION}'), NULL)`,
     COLUMN_TYPE:
       `coalesce(own, type || CASE WHEN declared LIKE '%unsigned' THEN ' unsigned' WHEN declared IN ('boolean', 'bool', 'tinyint(1)') THEN '(1)' WHEN type IN ('varchar', 'char', 'decimal', 'datetime', 'timestamp', 'time', 'bit') OR ${HAS_PLACES} THEN replace(size, ' ', '') ELSE '' END)`,
     COLUMN_KEY: `CASE WHEN pk > 0 THEN 'PRI' ELSE coalesce((

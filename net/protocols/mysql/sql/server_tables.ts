@@ -2,7 +2,8 @@
  * The tables of `information_schema`, `mysql` and `performance_schema` that describe the server rather than
  * one database. Names that start with `$` are placeholders for JSON that `schema_browser.ts` supplies.
  */
-import { CASE_SENSITIVE } from "./definition/marker.ts";
+import { COLLATION_NAMES } from "./definition/collations.ts";
+import { markedCollationSql } from "./definition/marker.ts";
 import { CHARSET, COLLATION, ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 
 /** Maps each column name to its SQL expression, in column order. */
@@ -51,14 +52,24 @@ const has = (value: string, names: string): Columns =>
 const TABLE_PRIVILEGES =
   "Select Insert Update Delete Create Drop References Index Alter Create_view Show_view Trigger";
 
+/** @param collation SQL for one of the `COLLATION_NAMES` */
+export function charsetSql(collation: string): string {
+  return `iif(${collation} = '${COLLATION_NAMES.latin1}', 'latin1', '${CHARSET}')`;
+}
+
+const DATABASE_COLLATION = markedCollationSql((marker) =>
+  `value = $database AND '${marker}' IN (SELECT name FROM main.sqlite_schema)`
+);
+/** Each collation's name and ID, and whether it is its character set's default. */
+const COLLATIONS = `(VALUES ('${COLLATION}', 45, 'Yes'), ('${EXACT_COLLATION}', 46, ''),
+  ('${COLLATION_NAMES.unicode}', 224, ''), ('${COLLATION_NAMES.latin1}', 8, 'Yes'))`;
+
 export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]>> = {
   SCHEMATA: [{
     CATALOG_NAME: "'def'",
     SCHEMA_NAME: "value",
-    DEFAULT_CHARACTER_SET_NAME: `'${CHARSET}'`,
-    DEFAULT_COLLATION_NAME:
-      `iif(value = $database AND '${CASE_SENSITIVE}' IN (SELECT name FROM main.sqlite_schema),
-      '${EXACT_COLLATION}', '${COLLATION}')`,
+    DEFAULT_CHARACTER_SET_NAME: charsetSql(DATABASE_COLLATION),
+    DEFAULT_COLLATION_NAME: DATABASE_COLLATION,
     SQL_PATH: "NULL",
     DEFAULT_ENCRYPTION: "'NO'",
   }, "json_each($all)"],
@@ -70,24 +81,28 @@ export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, 
     XA: "'NO'",
     SAVEPOINTS: "'YES'",
   }],
-  CHARACTER_SETS: [{
-    CHARACTER_SET_NAME: `'${CHARSET}'`,
-    DEFAULT_COLLATE_NAME: `'${COLLATION}'`,
-    DESCRIPTION: "'UTF-8 Unicode'",
-    MAXLEN: "4",
-  }],
+  CHARACTER_SETS: [
+    {
+      CHARACTER_SET_NAME: "column1",
+      DEFAULT_COLLATE_NAME: "column2",
+      DESCRIPTION: "column3",
+      MAXLEN: "column4",
+    },
+    `(VALUES ('${CHARSET}', '${COLLATION}', 'UTF-8 Unicode', 4),
+      ('latin1', '${COLLATION_NAMES.latin1}', 'cp1252 West European', 1))`,
+  ],
   COLLATIONS: [{
     COLLATION_NAME: "column1",
-    CHARACTER_SET_NAME: `'${CHARSET}'`,
+    CHARACTER_SET_NAME: charsetSql("column1"),
     ID: "column2",
-    IS_DEFAULT: `iif(column1 = '${COLLATION}', 'Yes', '')`,
+    IS_DEFAULT: "column3",
     IS_COMPILED: "'Yes'",
     SORTLEN: "1",
     PAD_ATTRIBUTE: "'PAD SPACE'",
-  }, `(VALUES ('${COLLATION}', 45), ('${EXACT_COLLATION}', 46))`],
+  }, COLLATIONS],
   COLLATION_CHARACTER_SET_APPLICABILITY: [
-    { COLLATION_NAME: "column1", CHARACTER_SET_NAME: `'${CHARSET}'` },
-    `(VALUES ('${COLLATION}'), ('${EXACT_COLLATION}'))`,
+    { COLLATION_NAME: "column1", CHARACTER_SET_NAME: charsetSql("column1") },
+    COLLATIONS,
   ],
   PROCESSLIST: [{
     ID: "value ->> 'id'",

@@ -14,12 +14,19 @@ export const COLLATION_NAMES: Readonly<Record<DeclaredCollation, string>> = {
   latin1: "latin1_swedish_ci",
 };
 
+/** The names whose order of ASCII characters is that of `utf8mb4_general_ci`, or is closest to it. */
+const SORTS_BY_CODE = new RegExp([
+  "^(?:utf8|utf8mb3|utf16|utf16le|utf32|ucs2)$",
+  "^(?:ascii|armscii8|big5|cp\\d+|dec8|euc\\w+|gbk?\\d*|geostd8|greek|hebrew|hp8|keybcs2|koi8.|latin\\d|mac\\w+|[su]jis|swe7|tis620)(?:$|_(?!unicode))",
+  "_general(?:_mysql500)?_ci$",
+].join("|"));
+
 /** @param given the name of a collation, or of a character set, which stands for its default collation in MySQL 8 */
 export function collationNamed(given: string): DeclaredCollation {
   const name = plainName(given).toLowerCase();
-  if (/(?:^binary|_bin|_cs)$/.test(name)) return "binary";
+  if (/(?:^binary|_bin|_cs|_cs_ks)$/.test(name)) return "binary";
   if (/^latin1(?:_swedish_ci)?$/.test(name)) return "latin1";
-  return /^(?:ascii|utf8|utf8mb3)$|^latin1_|_general(?:_mysql500)?_ci$/.test(name) ? "general" : "unicode";
+  return SORTS_BY_CODE.test(name) ? "general" : "unicode";
 }
 
 export function orderIn(collation: DeclaredCollation): TextOrder | undefined {

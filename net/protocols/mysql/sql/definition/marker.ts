@@ -3,7 +3,7 @@
  * no effect in stock SQLite or on an older node.
  */
 import { TABLE_MARKER } from "../table_facts.ts";
-import type { DeclaredCollation } from "./collations.ts";
+import { COLLATION_NAMES, type DeclaredCollation } from "./collations.ts";
 import type { ConstraintText, Part } from "./table_text.ts";
 
 /** The name prefix of constraints, tables and views that are hidden from MySQL clients. */
@@ -20,6 +20,14 @@ export const COLLATION_MARKERS: ReadonlyMap<DeclaredCollation, string> = new Map
 /** @param has tests whether a table or database has a marker */
 export function markedCollation(has: (marker: string) => boolean): DeclaredCollation {
   return COLLATION_MARKERS.entries().find(([, marker]) => has(marker))?.[0] ?? "unicode";
+}
+
+/** Like `markedCollation`, but returns SQL for the collation's name, and `has` returns a SQL condition. */
+export function markedCollationSql(has: (marker: string) => string): string {
+  const cases = [...COLLATION_MARKERS].map(([collation, marker]) =>
+    `WHEN ${has(marker)} THEN '${COLLATION_NAMES[collation]}'`
+  );
+  return `CASE ${cases.join(" ")} ELSE '${COLLATION_NAMES.unicode}' END`;
 }
 
 export function isHidden(name: string | undefined): boolean {

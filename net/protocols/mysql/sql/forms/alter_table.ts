@@ -15,7 +15,14 @@ import { collationNamed } from "../definition/collations.ts";
 import { markedCollation } from "../definition/marker.ts";
 import { inBackticks, keyOf, plainName, toText } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { columnText, defaultText, newSourceColumn, optionsCollation, type TableTraits } from "./columns.ts";
+import {
+  columnText,
+  defaultText,
+  newSourceColumn,
+  optionsCollation,
+  ownCollation,
+  type TableTraits,
+} from "./columns.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { cast } from "../expressions/conversions.ts";
 import { asRead } from "../expressions/session_zone.ts";
@@ -185,8 +192,7 @@ function newColumn(writer: SqlWriter, column: ColumnDefinition, table: TableTrai
   const after = partOf(column, "AFTER")?.value[0];
   const isFirst = partOf(column, "FIRST") !== undefined;
   const behind = after !== undefined ? nameText(after) : isFirst ? null : undefined;
-  const isCollated = writer.isSqliteDialect || (column.type?.further.includes("BINARY") ?? false) ||
-    column.parts.some(({ kind }) => kind === "COLLATE" || kind === "CHARSET");
+  const isCollated = writer.isSqliteDialect || ownCollation(column) !== undefined;
   return { text: text(own), updatesTimestamp, isUnique, isCollated, behind };
 }
 

@@ -157,10 +157,20 @@ function nameOfType(writer: SqlWriter, { name, size, further }: ColumnType): str
   return own === "int" ? "" : ` CONSTRAINT ${inBackticks(own)}`;
 }
 
-function collationOf({ type, parts }: ColumnDefinition, table: TableTraits): DeclaredCollation {
-  if (!IS_TEXT.test(type?.name ?? "") || type!.further.includes("BINARY")) return "binary";
+function collationOf(column: ColumnDefinition, table: TableTraits): DeclaredCollation {
+  return IS_TEXT.test(column.type?.name ?? "") ? ownCollation(column) ?? table.collation : "binary";
+}
+
+/** Returns the collation that a column's type or attributes choose, if any. */
+export function ownCollation({ type, parts }: ColumnDefinition): DeclaredCollation | undefined {
+  if (type?.further.includes("BINARY")) return "binary";
   const named = parts.find(({ kind }) => kind === "COLLATE") ?? parts.find(({ kind }) => kind === "CHARSET");
-  return named === undefined ? table.collation : collationNamed(named.value[0]?.text ?? "");
+  if (named !== undefined) return collationNamed(named.value[0]?.text ?? "");
+  if (type?.further.includes("ASCII")) return "latin1";
+  // These words stand for the character sets utf8mb3 and ucs2.
+  return type?.tokens.some(({ word }) => /^(?:NATIONAL|NCHAR|NVARCHAR|UNICODE)$/.test(word))
+    ? "general"
+    : undefined;
 }
 
 /** Returns the collation that table options choose, if any. */

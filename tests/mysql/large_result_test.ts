@@ -201,6 +201,21 @@ Deno.test("large results", async (test) => {
     await client.run("COMMIT", "BEGIN", "SELECT * FROM seen.s", "COMMIT");
   });
 
+  await step(
+    "net_write_timeout lets a client pause for longer than a spooled result is usually kept",
+    async () => {
+      const client = await connect(FOLLOWER);
+      await client.run("SET net_write_timeout = 600", "BEGIN");
+      strictEqual(await client.ask(Command.query, "SELECT REPEAT('x', 30000) FROM t"), 1);
+      await cluster.advance(2 * LIMITS.spoolIdleMsMax, 500);
+      strictEqual(files().length, 1);
+      // One column definition and an EOF packet precede the rows.
+      for (let count = 0; count < 2 + ROW_COUNT; count++) await client.next();
+      strictEqual((await client.next())?.payload[0], 0xfe);
+      await client.run("COMMIT");
+    },
+  );
+
   await step("a client that stops reading blocks nothing, and is disconnected", async () => {
     const client = await connect(FOLLOWER);
     // The result must exceed the socket buffers.

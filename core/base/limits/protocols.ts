@@ -18,6 +18,8 @@ export const PROTOCOL_LIMITS = {
 
   /** Maximum payload size of a MySQL packet. It fits the largest value, the longest statement and 1 MiB of overhead. */
   mysqlPayloadBytesMax: 69 * MIB,
+  /** Maximum effective `net_write_timeout`, because a client that stops reading holds its result in memory or on disk. */
+  mysqlWriteMsMax: 3_600_000,
   /** Maximum size of a MySQL packet before authentication. It fits a user name, a token and connection attributes. */
   mysqlLoginBytesMax: 64 * KIB,
 

@@ -38,7 +38,10 @@ export const SQL_LIMITS = {
   spoolRenewalFactor: 8,
   /** Maximum total time of a spooled query with the default timeout, or of spooling a backup, because it occupies an executor. */
   spoolMsMax: 3_600_000,
-  /** Time after which a node deletes a spooled result that is not being read, for example because the client's node failed. */
+  /**
+   * Time after which a node deletes a spooled result that is not being read, for example because the client's node failed.
+   * A longer `net_write_timeout` extends it.
+   */
   spoolIdleMsMax: 120_000,
   /** Default time limit for a statement, so that a runaway statement cannot occupy an executor indefinitely. */
   statementMsMax: 30_000,

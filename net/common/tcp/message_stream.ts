@@ -157,10 +157,10 @@ export class MessageStream<T> {
    *
    * @throws SendError if the client disconnects or does not read them in time
    */
-  async write(bytes: Uint8Array): Promise<void> {
+  async write(bytes: Uint8Array, timeoutMs: Milliseconds = this.#limits.writeMsMax): Promise<void> {
     try {
       for (let offset = 0; offset < bytes.byteLength;) {
-        this.#writing.set(this.#limits.writeMsMax);
+        this.#writing.set(timeoutMs);
         offset += await this.#stream.write(offset === 0 ? bytes : bytes.subarray(offset));
       }
     } catch (cause) {

@@ -161,15 +161,20 @@ export abstract class ServedMessages<T> implements ServedConnection {
    * Writes a response, which counts against the memory budget until the client has read it.
    *
    * @param length the total length of `chunks`
+   * @param timeoutMs replaces `MessageStreamLimits.writeMsMax`
    * @throws SendError
    */
-  protected async send(length: number, chunks: Iterable<Uint8Array>): Promise<void> {
+  protected async send(
+    length: number,
+    chunks: Iterable<Uint8Array>,
+    timeoutMs?: Milliseconds,
+  ): Promise<void> {
     const { responses } = this.#deps.memory;
     responses.bytes += length;
     // Let the other messages of this turn run first, because consecutive socket writes cost less.
     await Promise.resolve();
     try {
-      for (const chunk of chunks) await this.stream.write(chunk);
+      for (const chunk of chunks) await this.stream.write(chunk, timeoutMs);
     } finally {
       responses.bytes -= length;
     }

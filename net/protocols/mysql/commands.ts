@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/sessions/client_memory.ts";
@@ -144,6 +145,10 @@ export class Commands {
 
   get isInTransaction(): boolean {
     return this.#session.transactions.isInTransaction;
+  }
+
+  get writeTimeoutMs(): Milliseconds {
+    return this.#session.transactions.variables.writeTimeoutMs;
   }
 
   get #status(): number {

@@ -263,7 +263,7 @@ export class MysqlConnection extends ServedMessages<Packet> {
   }
 
   #replyTo(number: number): Reply {
-    return new Reply((bytes) => this.send(bytes.length, [bytes]), number);
+    return new Reply((bytes) => this.send(bytes.length, [bytes], this.#commands?.writeTimeoutMs), number);
   }
 }
 

@@ -1,4 +1,5 @@
 /** Warns about statements, options and settings that are accepted without the effect that a program could depend on. */
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Warning } from "../values/assignment.ts";
 import type { Token } from "./grammar/statement.ts";
 import { plainName } from "./literals.ts";
@@ -58,6 +59,12 @@ export function ignoredSetting(name: string, value: string): Warning | undefined
   const isLowered = Number(value) < Number(DEFAULTS[name]);
   const isOff = /^(?:0|OFF|FALSE)$/i.test(value);
   switch (name) {
+    case "net_write_timeout": {
+      const seconds = LIMITS.mysqlWriteMsMax / 1_000;
+      return Number(value) > seconds
+        ? noEffect(`${name} above ${seconds}`, "that maximum applies")
+        : undefined;
+    }
     case "sql_log_bin":
       return warnIf(isOff, "every write is replicated");
     case "gtid_next":

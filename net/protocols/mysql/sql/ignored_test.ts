@@ -6,12 +6,14 @@ const WARNED = `FLUSH TABLES; FLUSH LOCAL TABLE t; FLUSH PRIVILEGES, BINARY LOGS
   CREATE TABLE a (n INT, KEY (n)) ENGINE = 'Blackhole'; CREATE TABLE b (n INT) PARTITION BY HASH (n);
   CREATE TABLE c (n INT, m INT INVISIBLE); CREATE TABLE d ENGINE MEMORY SELECT 1 AS n; ALTER TABLE t ORDER BY n;
   ALTER TABLE t ADD m INT INVISIBLE; ALTER TABLE t DATA DIRECTORY '/data'; SET sql_log_bin = OFF; SET wait_timeout = 5;
-  SET max_join_size = 100; SET gtid_next = 'source:1'; SET default_storage_engine = blackhole`;
+  SET max_join_size = 100; SET gtid_next = 'source:1'; SET default_storage_engine = blackhole;
+  SET net_write_timeout = 3601`;
 const UNWARNED =
   `FLUSH PRIVILEGES; RESET QUERY CACHE; UNLOCK INSTANCE; ALTER DATABASE main READ ONLY 0 ENCRYPTION 'N';
   CREATE TABLE e (n INT) ENGINE = InnoDB COMMENT 'not ENGINE MEMORY'; ALTER TABLE t DISABLE KEYS;
   CREATE TABLE f SELECT * FROM (SELECT 'a' AS engine) e WHERE engine = 'csv'; SET wait_timeout = 2147483;
-  SET sql_log_bin = 1; SET gtid_next = AUTOMATIC; SET max_join_size = DEFAULT; SET default_storage_engine = InnoDB`;
+  SET sql_log_bin = 1; SET gtid_next = AUTOMATIC; SET max_join_size = DEFAULT; SET default_storage_engine = InnoDB;
+  SET net_write_timeout = 3600`;
 
 Deno.test("an ignored statement or option warns only if a program could depend on it", async () => {
   await using sessions = await MysqlSessions.start();

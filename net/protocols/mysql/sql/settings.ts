@@ -1,4 +1,5 @@
 /** Handles system variables, which clients write with `SET` and read as `@@name`. */
+import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import {
   type Compatibility,
@@ -89,6 +90,11 @@ export class Variables {
   /** Increases whenever the client changes a variable. */
   get version(): number {
     return this.#version;
+  }
+
+  /** The effective `net_write_timeout`. */
+  get writeTimeoutMs(): Milliseconds {
+    return Math.min(Math.max(1, Number(this.get("net_write_timeout"))) * 1_000, LIMITS.mysqlWriteMsMax);
   }
 
   override(overrides: Overrides | undefined): void {

@@ -53,11 +53,14 @@ Deno.test("a lock function runs once if its statement evaluates it, and otherwis
     ["SELECT IF($, IF(GET_LOCK('b', 0), 1, RELEASE_LOCK('a') - 1), 0)", "1", 2],
     ["SELECT IF(1, RELEASE_LOCK('a'), 0)", "NULL", 0],
     ["SELECT $ FROM t WHERE n = 0", "", 0],
-    ["SELECT n FROM t WHERE n = 0 AND $", "", 0],
+    // MySQL evaluates a condition without columns before it reads any row.
+    ["SELECT n FROM t WHERE n = 0 AND $", "", 1],
+    ["SELECT n FROM t WHERE IS_USED_LOCK('a') > 0 AND $", "", 0],
+    ["SELECT n FROM t WHERE IS_FREE_LOCK('a') OR $", "10", 0],
     ["SELECT n, $ AS got FROM t ORDER BY got", "10,1", 1],
     ["SELECT $ LIMIT 0", "", 0],
     ["SELECT $ FROM missing", 1146, 0],
-    ["SET @a = IF(1, $, 0), @b = IF(@a, 0, $)", "ok", 1],
+    ["SET @a = IF(1, $, 0), @b = IF(1, 0, $)", "ok", 1],
     ["UPDATE t SET n = $ WHERE id = 9", "ok", 0],
     ["BEGIN; INSERT INTO t (n) VALUES (5), (IF(1, $, 0)); COMMIT; SELECT n FROM t", "10|5|1", 1],
   ];

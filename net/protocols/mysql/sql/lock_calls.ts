@@ -18,7 +18,7 @@ export const NOT_CALLED = -1;
 
 /** The words that can skip or delay an expression. */
 const CONDITIONAL: ReadonlySet<string> = new Set(
-  "IF IIF CASE IFNULL COALESCE FIELD AND && OR || IN EXISTS FROM WHERE HAVING LIMIT UPDATE EXPLAIN DESCRIBE DESC SLEEP"
+  "IF IIF CASE IFNULL COALESCE FIELD AND && OR || EXISTS FROM WHERE HAVING LIMIT UPDATE EXPLAIN DESCRIBE DESC SLEEP"
     .split(" "),
 );
 const MARK = "deferred lock call";
@@ -37,17 +37,14 @@ function isPlainArgument({ kind, word }: Token, at: number, all: readonly Token[
   return word === "," || kind === "string" || kind === "number" || kind === "parameter";
 }
 
-/**
- * An invalid JSON path raises the error, so every release can run this SQL. The subquery keeps SQLite from evaluating
- * a constant condition before it has found a row.
- */
+/** An invalid JSON path raises the error, so every release can run this SQL. */
 export function deferredCall(placeholder: string, start: number, values: readonly string[]): string {
   // A character has up to four bytes, so a name that is too long remains too long.
   const encoded = values.map((sql) =>
     ` || ' ' || hex(substr(CAST(${sql} AS BLOB), 1, ${4 * NAME_LENGTH_MAX + 1}))`
   );
   const raise = `json_extract('0', '${MARK} ${start}'${encoded.join("")})`;
-  return `(SELECT CASE ${placeholder} WHEN ${NOT_CALLED} THEN ${raise} ELSE ${placeholder} END)`;
+  return `CASE ${placeholder} WHEN ${NOT_CALLED} THEN ${raise} ELSE ${placeholder} END`;
 }
 
 /** Returns the deferred call that caused an error, if any. */
@@ -62,7 +59,7 @@ export function reachedCall(
   };
 }
 
-/** Makes each term with a deferred call depend on the terms before it. SQLite may evaluate all terms, in any order. */
+/** Makes each term with a deferred call depend on the terms before it. Outside a filter, SQLite evaluates all terms. */
 export function shortCircuited(operator: "AND" | "OR", terms: readonly string[]): readonly string[] {
   let skips = "";
   let length = 0;

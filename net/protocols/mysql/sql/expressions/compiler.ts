@@ -151,7 +151,8 @@ export function operation(context: Context, name: string, given: readonly Value[
     case "OR": {
       const level = name === "AND" ? Level.and : Level.or;
       const terms = values.map((each) => operand(asCondition(context, each), level));
-      const sql = (context.defersLocks ? shortCircuited(name, terms) : terms).join(` ${name} `);
+      const isGuarded = context.defersLocks === true && !context.isFilter;
+      const sql = (isGuarded ? shortCircuited(name, terms) : terms).join(` ${name} `);
       return { sql, type: BOOLEAN, level };
     }
     case "XOR":

@@ -50,7 +50,7 @@ const ASKS_FOR_SIZES = /TABLE_ROWS|DATA_FREE|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*
 /** Matches the name or pattern in SHOW TABLE STATUS, which some tools run for each table. */
 const STATUS_FILTER = /\) WHERE\s+`?Name`?\s*(?:=|LIKE)\s*'([^']*)'(?: ESCAPE '\\')?$/i;
 const LISTS_DATABASES = /\bSCHEMATA\b/i;
-const MAY_MATCH_SEVERAL = /\b(?:OR|(?:SCHEMA|SCHEMA_NAME)`?\s+(?:NOT|IN|LIKE))\b/i;
+const MAY_MATCH_SEVERAL = /\b(?:OR|(?:\w*SCHEMA|SCHEMA_NAME)`?\s+(?:NOT|IN|LIKE))\b/i;
 
 /** Translates requests for schema and server metadata into SQLite queries. */
 export class SchemaBrowser {

@@ -12,7 +12,7 @@ Deno.test("autocommit, BEGIN and AND CHAIN begin and commit transactions as in M
   await using sessions = await MysqlSessions.start();
   const a = sessions.connect();
   const b = sessions.connect();
-  await a.run("SAVEPOINT s", "COMMIT", "SET autocommit = 0", "SELECT 1");
+  await a.run("SAVEPOINT s", "SET autocommit = 0", "SELECT 1");
   ok(!a.commands.isInTransaction);
   await a.run("UPDATE t SET n = 11", "SET autocommit = 0");
   await b.expect(N, "10");
@@ -62,7 +62,9 @@ Deno.test("SET TRANSACTION applies once, and invalid settings are rejected", asy
   const reader = sessions.connect(1, {
     principal: { id: "reader", role: "client", grants: [{ database: "*", right: "read" }] },
   });
+  const limit = await reader.query("SELECT @@walraft_statement_timeout");
   strictEqual(typeof await reader.query("SET walraft_statement_timeout = 999999999"), "number");
+  await reader.expect("SELECT @@walraft_statement_timeout", limit);
   await b.run("SET walraft_statement_timeout = 1234");
   await b.expect("PRAGMA statement_timeout", "1234");
 });
@@ -178,4 +180,34 @@ Deno.test("a client without a database gets main, or else the first one, even if
   strictEqual(await selected(), "app");
   sessions.faults.locate = () => Promise.resolve({ state: "away" } as Location);
   strictEqual(await selected(), "main");
+});
+
+Deno.test("without autocommit, a savepoint begins the transaction, and locked tables stay usable in it", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await sessions.createDatabase("shop");
+  await a.run(
+    "SET autocommit = 0",
+    "SAVEPOINT s",
+    "DELETE FROM t",
+    "ROLLBACK TO s",
+    "LOCK TABLES shop.t WRITE",
+  );
+  ok(a.commands.isInTransaction);
+  await a.expect("SELECT n FROM shop.t FOR UPDATE", "10");
+  await a.run("UNLOCK TABLES", "FLUSH TABLES WITH READ LOCK");
+  await a.expect("DELETE FROM t", 1223);
+});
+
+Deno.test("SKIP LOCKED and WAIT take the write lock even in a concurrent transaction", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  const b = sessions.connect();
+  await a.run("PRAGMA concurrent_transactions = ON", "CREATE TABLE u (a INT)");
+  await b.run("SET innodb_lock_wait_timeout = 1");
+  for (const [option, outcome] of [["", "ok"], ["SKIP LOCKED", 1205], ["WAIT 5", 1205]] as const) {
+    await a.run("BEGIN", `${N} FOR UPDATE ${option}`);
+    await b.expect("INSERT INTO u VALUES (1)", outcome);
+    await a.run("ROLLBACK");
+  }
 });

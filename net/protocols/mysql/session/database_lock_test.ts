@@ -1,7 +1,9 @@
-import { match } from "node:assert/strict";
+import { match, ok, rejects } from "node:assert/strict";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { replacing } from "../../../../core/base/replacing.ts";
+import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
+import { DatabaseLock } from "./database_lock.ts";
 
 /** Fails with 3572 if another connection holds the write lock. */
 const PROBE = "SELECT 1 FROM t LIMIT 1 FOR UPDATE NOWAIT";
@@ -93,4 +95,20 @@ Deno.test("if the leader releases the lock at each commit, the next statement ta
   await b.expect(PROBE, 3572);
   await a.run("SET autocommit = 0", "DO (SELECT 1)", "COMMIT", "UNLOCK TABLES");
   await b.expect(N, "12");
+});
+
+Deno.test("a transaction under LOCK TABLES ends with its commit, or when the lock is lost", async () => {
+  await using sessions = await MysqlSessions.start();
+  const node = sessions.cluster.node(1);
+  const options = { ...AS_ROWS, access: "write", timeoutMs: 1_000, needsWriter: true } as const;
+  const lock = await sessions.cluster.finish(DatabaseLock.take(node, "main", options));
+  const committed = await lock.beginTransaction("main", options);
+  await committed.commit(1_000);
+  ok(!committed.isOpen);
+  await (await lock.beginTransaction("main", options)).rollback();
+  const lost = await lock.beginTransaction("main", options);
+  await sessions.cluster.finish(lost.run({ sql: "DELETE FROM t", parameters: [] }, options));
+  await lock.release();
+  ok(!lost.isOpen);
+  await rejects(lost.commit(1_000), /were lost/);
 });

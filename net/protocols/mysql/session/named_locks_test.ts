@@ -171,3 +171,20 @@ Deno.test("a write that commits late removes no newer entry", async () => {
   strictEqual(await cluster.finish(queues.ownerOf("x")), 7);
   await cluster.close();
 });
+
+Deno.test("a lock is not granted by a write that took so long that its entry may have expired", async () => {
+  const cluster = await NodeCluster.start(1, { electionTimeoutMs: 10_000 });
+  const { clock } = cluster.network;
+  let writeCount = 0;
+  const node = replacing<NodeService>(cluster.node(1), {
+    write: async (request) => {
+      const response = await cluster.node(1).write(request);
+      if (++writeCount === 1) clock.advance(16_000);
+      return response;
+    },
+  });
+  const locks = new NamedLocks({ node, clock, random: new SeededRandom(1), onLost: () => {} });
+  strictEqual(await cluster.finish(locks.take("x", 1, -1, signal).then(() => writeCount)), 2);
+  ok(locks.areValid(1) && locks.areValid(2));
+  await cluster.close();
+});

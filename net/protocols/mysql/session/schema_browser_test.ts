@@ -1,5 +1,6 @@
 import { match } from "node:assert/strict";
 import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { FleetView } from "../../../../core/service/fleet.ts";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
 
@@ -35,6 +36,13 @@ Deno.test("in a fleet, a listing warns that it is partial, and fails if a named 
   sessions.faults.fleetView = () => Promise.resolve(fleet);
   sessions.faults.hasFleetStore = () => true;
   await a.expect("SHOW DATABASES", "main", 1);
+  for (
+    const sql of [
+      TABLES,
+      `${TABLES} WHERE TABLE_SCHEMA IN ('main', 'away')`,
+      "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA",
+    ]
+  ) await a.expect(sql, "main", 1);
   await a.expect(`${TABLES} WHERE TABLE_SCHEMA = 'main'`, "main", 0);
   sessions.faults.describeDatabase = () => Promise.reject(new NodeError("fleet_unavailable", "No response"));
   await a.expect("SHOW TABLES FROM away", 1205);
@@ -62,4 +70,19 @@ Deno.test("DATA_FREE and OPTIMIZE TABLE report the space that VACUUM returns", a
   );
   await a.expect(`VACUUM; ${query}`, "0");
   match(String(await a.query("OPTIMIZE TABLE t")), /Not needed/);
+});
+
+Deno.test("a listing reads a limited number of databases, and never hides a failed read", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await sessions.createDatabase("shop");
+  const node = sessions.cluster.node(1);
+  const columns = "SELECT DISTINCT TABLE_SCHEMA FROM information_schema.COLUMNS";
+  sessions.faults.query = (request) =>
+    request.database === "shop" ? Promise.reject(new NodeError("no_leader", "Failed")) : node.query(request);
+  await a.expect(columns, 1290);
+  const [main, shop] = await node.listDatabases("stale");
+  sessions.faults.listDatabases = () =>
+    Promise.resolve([main, ...Array(LIMITS.mysqlSchemaDatabasesMax).fill(shop)]);
+  await a.expect(columns, "main");
 });

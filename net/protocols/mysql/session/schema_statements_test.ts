@@ -1,5 +1,6 @@
-import { match } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../../../core/base/errors.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
 
 Deno.test("a schema change commits the open transaction first", async () => {
@@ -74,4 +75,30 @@ Deno.test("ANALYZE TABLE keeps no lock, and reports a failure as a row unless it
   match(await report(), /Error,The disk is full.*Operation failed/);
   sessions.faults.write = () => Promise.reject(new NodeError("cancelled", "Canceled"));
   await a.expect("ANALYZE TABLE t", 1317);
+});
+
+Deno.test("ANALYZE TABLE uses the lock of its transaction, and fails if that transaction is lost", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  const b = sessions.connect();
+  const { cluster } = sessions;
+  await a.run("BEGIN", "DELETE FROM t");
+  await a.expect("ANALYZE TABLE t", "main.t,analyze,status,OK");
+  // A waiting writer ends the idle transaction.
+  await b.run("SET innodb_lock_wait_timeout = 60", "SET walraft_statement_timeout = 60000");
+  const write = b.send("UPDATE t SET n = 11");
+  await cluster.advance(LIMITS.transactionIdleMsMax + 1_000, 1_000);
+  strictEqual(await cluster.finish(write), "ok");
+  strictEqual(typeof await a.query("ANALYZE TABLE t"), "number");
+});
+
+Deno.test("a rejected schema change commits nothing", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await a.expect("START TRANSACTION READ ONLY; DROP TABLE t", 1792);
+  await a.run("BEGIN", "DELETE FROM t", "CREATE TEMPORARY TABLE scratch (a INT)", "TRUNCATE scratch");
+  await a.expect("CREATE TABLE u (a INT)", 1235);
+  await a.expect("ROLLBACK; SELECT n FROM t", "10");
+  await a.run("CREATE DATABASE plain", "CREATE TABLE plain.u (a INT, UNIQUE KEY k (a))");
+  await a.expect("INSERT INTO plain.u VALUES (1), (1)", 1062);
 });

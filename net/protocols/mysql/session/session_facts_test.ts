@@ -9,6 +9,7 @@ Deno.test("user variables count toward the shared memory limit until they are re
   const a = sessions.connect(1, { memory });
   for (let count = 0; count < 5; count++) await a.run("SET @a = REPEAT('x', 300)");
   await a.expect("SET @a = REPEAT('x', 1000)", 1205);
+  await a.expect("SET @a = BINARY REPEAT('x', 1000)", 1205);
   await a.expect("SELECT LENGTH(@a)", "300");
   await a.close();
   strictEqual(memory.kept.bytes, 0);

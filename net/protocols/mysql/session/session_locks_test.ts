@@ -58,6 +58,7 @@ Deno.test("a lock function runs once if its statement evaluates it, and otherwis
     ["SELECT n FROM t WHERE IS_USED_LOCK('a') > 0 AND $", "", 0],
     ["SELECT n FROM t WHERE IS_FREE_LOCK('a') OR $", "10", 0],
     ["SELECT n, $ AS got FROM t ORDER BY got", "10,1", 1],
+    ["SELECT SQL_CALC_FOUND_ROWS $", "1", 1],
     ["SELECT $ LIMIT 0", "", 0],
     ["SELECT $ FROM missing", 1146, 0],
     ["SET @a = IF(1, $, 0), @b = IF(1, 0, $)", "ok", 1],

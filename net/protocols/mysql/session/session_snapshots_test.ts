@@ -181,6 +181,8 @@ Deno.test("this cluster's log index is not applied to another cluster's database
   await client.expect(READ, "11", 1);
   await holder.run(LOCK_ALL);
   await client.expect(`${SNAPSHOT}; ${READ}`, 1020);
+  await holder.run("UNLOCK TABLES", "LOCK TABLES t READ");
+  await client.run(SNAPSHOT, READ);
   await holder.run("UNLOCK TABLES", "USE shop", LOCK_ALL);
   await client.expect(`USE shop; ${SNAPSHOT}; ${READ}`, "11", 0);
 });
@@ -224,4 +226,30 @@ Deno.test("every node keeps a snapshot's state until both its lock and its trans
     await (end === undefined ? client.close() : client.run(end));
     deepStrictEqual(await keepsHistory(), [false, false], begin);
   }
+});
+
+Deno.test("the global read lock keeps one view of a database, and leaves none open after a failure", async () => {
+  await using sessions = await withShop();
+  const node = sessions.cluster.node(1);
+  const shop = node.member.group.reads.find("shop");
+  const client = sessions.connect();
+  await client.run("USE shop", LOCK_ALL, READ, READ, "UNLOCK TABLES");
+  strictEqual(shop.viewCount, 0);
+  sessions.faults.beginTransaction = (database, options) =>
+    database === "shop"
+      ? Promise.reject(new NodeError("no_leader", "There is no leader"))
+      : node.beginTransaction(database, options);
+  await client.expect(LOCK_ALL, 1290);
+  sessions.faults.query = () => Promise.reject(new NodeError("no_leader", "There is no leader"));
+  await client.expect(LOCK_ALL, 1290);
+  await sessions.cluster.execute("UPDATE t SET n = 11", "shop");
+  strictEqual(shop.oldestNeeded, shop.published);
+});
+
+Deno.test("a transaction that has written reads the latest rows, whatever is locked", async () => {
+  await using sessions = await withShop();
+  await sessions.connect().run(LOCK_ALL);
+  const client = sessions.connect();
+  await client.run("USE shop", WRITE, SNAPSHOT, WRITE);
+  await client.expect(READ, "12", 0);
 });

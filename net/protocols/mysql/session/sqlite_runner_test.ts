@@ -35,15 +35,21 @@ Deno.test("a session reports its counts, IDs, variables and warnings", async () 
   await a.expect("SET wait_timeout = 1", "ok", 1);
   await a.expect("BEGIN; FLUSH PRIVILEGES", "ok", 0);
   await a.expect("DELETE FROM t; FLUSH PRIVILEGES", "ok", 1);
+  await a.expect("DO 1", "ok", 0);
+  await a.expect("SET @a = NULL; SELECT @a", "NULL");
+  await a.expect("SELECT COUNT(*) INTO @a FROM information_schema.TABLES; SELECT @a", "1");
 });
 
-Deno.test("safe updates and system schemas reject writes", async () => {
+Deno.test("settings, read-only transactions and system schemas reject writes", async () => {
   await using sessions = await MysqlSessions.start();
   const a = sessions.connect();
   await a.run("SET sql_safe_updates = 1", "UPDATE t SET n = 1 WHERE id = 1");
   await a.expect("DELETE FROM t", 1175);
   await a.expect("WITH c AS (SELECT 1) DELETE FROM t", 1175);
   await a.run("TRUNCATE t");
+  await a.expect("SET auto_increment_increment = 2; INSERT INTO t (n) VALUES (1)", 1235);
+  await a.expect("START TRANSACTION READ ONLY; INSERT INTO t VALUES (5, 5)", 1792);
+  await a.run(N, "COMMIT");
   await a.expect("CREATE TABLE mysql.own (a INT)", 1044);
   await a.run("CREATE DATABASE mysql", "CREATE TABLE mysql.own (a INT)");
 });

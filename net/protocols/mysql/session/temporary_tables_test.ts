@@ -29,3 +29,14 @@ Deno.test("statements for a discarded temporary table never reach the permanent 
   await b.run("UPDATE t SET n = 11");
   await a.expect("SELECT * FROM t", "1,11");
 });
+
+Deno.test("a rollback keeps the other temporary tables, and a discarded one is protected from any database", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  const b = sessions.connect();
+  await a.run("CREATE DATABASE shop", "BEGIN", CREATE, "SAVEPOINT s", "ROLLBACK TO s");
+  await a.expect("SELECT d FROM t", "");
+  await a.run("COMMIT", "BEGIN", CREATE, "INSERT INTO t VALUES (1)", "COMMIT", "USE shop");
+  await a.expect("ALTER TABLE main.t DROP n", 1146);
+  await b.expect("SELECT * FROM t", "1,10");
+});

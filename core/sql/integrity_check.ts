@@ -37,7 +37,7 @@ const MISSING = /^(?:no such collation sequence: (.+)|unknown function: (.+)\(\)
 const MISSING_EXTENSION = /no such (?:module|tokenizer): /;
 const INDEX_PROBLEM =
   /^(?:row \d+ (?:missing|values differ) from|non-unique entry in|wrong # of entries in|rowid not at .*? of) index (.*)$/s;
-const KEY_PROBLEM = /^row not in PRIMARY KEY order for (.*)$/s;
+const KEY_PROBLEM = /^row not in PRIMARY KEY order /;
 const COLUMN_PROBLEM = /^\S+ value in (.*)$/s;
 /** Matches SQL that may call a function or use a collation. */
 const CALLS = /[\w"`\]](?<!\b(?:IN|AND|OR|NOT|WHERE))\s*\(|\b(?:LIKE|GLOB|REGEXP|MATCH|COLLATE)\b|->/i;
@@ -51,7 +51,6 @@ const TABLE_INDEXES = `SELECT i.name, ifnull(s.sql, ''), s.name IS NULL FROM pra
 const INDEX_COLUMNS = `SELECT iif(x.cid = -2, 'expression', iif(c.hidden = 2, 'virtual', 'stored')),
   ifnull(x.name, '_rowid_'), lower(x.coll), x.key
   FROM pragma_index_xinfo(?1) AS x LEFT JOIN pragma_table_xinfo(?2) AS c USING (cid)`;
-const KEY_COLLATIONS = "SELECT '' FROM pragma_index_xinfo(?) WHERE key AND lower(coll) <> 'binary'";
 const VIRTUAL_COLUMN = `SELECT t.sql FROM ${TABLES}, pragma_table_xinfo(t.name) AS c
   WHERE c.hidden = 2 AND t.name || '.' || c.name = ?`;
 const DEFINITIONS = "SELECT type, name, sql FROM sqlite_schema WHERE rootpage > 0 AND sql IS NOT NULL";
@@ -160,8 +159,6 @@ export class IntegrityCheck {
   }
 
   #judge(problem: string): boolean {
-    const [, table] = KEY_PROBLEM.exec(problem) ?? [];
-    if (table !== undefined) return this.#query(KEY_COLLATIONS, [table]).length > 0;
     const [, column] = COLUMN_PROBLEM.exec(problem) ?? [];
     if (column === undefined) return problem === "ok";
     return this.#query(VIRTUAL_COLUMN, [column]).some(([sql = ""]) => this.#standInsOf(sql).length > 0);

@@ -22,6 +22,13 @@ const CASES = {
     "owner",
     /^the table t .* function owner$/,
   ],
+  indexedColumn: [
+    "CREATE TABLE t (x, y, z AS (upper(x)) UNIQUE)",
+    "upper",
+    "owner",
+    /^the table t .* owner$/,
+  ],
+  partial: [`${INDEX} (x) WHERE upper(x) IS NOT x`, "upper", "owner", /^the index i .* owner$/],
   function: [`${INDEX} (upper(x), y)`, "upper", "owner", /^the index i .* function owner$/],
   regexp: [`${INDEX} (x) WHERE x GLOB   'a*'`, "GLOB  ", "REGEXP", /^the index i .* function REGEXP$/],
   collation: [`${INDEX} (x COLLATE binary, y)`, "binary", '"de-1"', /^the index i .* collation de-1$/],

@@ -2,7 +2,7 @@
 import { warnOnce } from "../common/warn_once.ts";
 import { CallTrace } from "./calls/call_trace.ts";
 import type { Runtime } from "./calls/runtime.ts";
-import type { SqlParameters, SqlStatement, StatementResult } from "./values/row_types.ts";
+import type { SqlParameters, SqlStatement } from "./values/row_types.ts";
 
 /** A finished call that carried SQL. */
 export interface CallReport {
@@ -42,48 +42,71 @@ export interface ReportTarget {
 /** A method that calls another one passes its trace under this key, so that the two are reported as one call. */
 export const TRACE: unique symbol = Symbol("trace");
 
-export interface Traced {
+interface Traced {
   readonly [TRACE]?: CallTrace;
 }
 
 /** The part of any result that a report counts. */
-interface Counted extends Partial<Pick<StatementResult, "rows" | "changes">> {
+interface Counted {
+  readonly rows?: { readonly length: number };
+  readonly changes?: number;
   readonly results?: readonly Counted[];
 }
 
 /** Runs a call, gives its error the application's stack, and reports it. */
 export async function reported<Result>(
-  { database, runner: { runtime }, defaults: { onCall, reportParams }, inTransaction = false }: ReportTarget,
+  target: ReportTarget,
   statements: readonly SqlStatement[],
   options: object,
   work: (trace: CallTrace) => Promise<Result>,
 ): Promise<Result> {
   const outer = (options as Traced)[TRACE];
   if (outer !== undefined) return await work(outer);
-  const trace = new CallTrace();
-  const startMs = runtime.nowMs();
+  const call = new ReportedCall(target, statements);
   let result: Result | undefined;
-  let error: Error | undefined;
   try {
-    result = await work(trace);
+    result = await work(call.trace);
     return result;
-  } catch (thrown) {
-    error = trace.place(thrown as Error);
-    throw error;
+  } catch (error) {
+    throw call.fail(error);
   } finally {
-    if (onCall !== undefined) {
-      void callHook(onCall, {
-        database,
-        sql: statements.map(({ sql }) => sql).join(";\n"),
-        ...reportParams === true && { params: statements.map(({ params = [] }) => params) },
-        inTransaction,
-        durationMs: runtime.nowMs() - startMs,
-        attempts: trace.attempts,
-        node: trace.node,
-        ...countsOf(result ?? {}),
-        error,
-      });
-    }
+    call.end(result ?? {});
+  }
+}
+
+export class ReportedCall {
+  readonly trace: CallTrace = new CallTrace();
+  readonly #target: ReportTarget;
+  readonly #statements: readonly SqlStatement[];
+  readonly #startMs: number;
+  #error: Error | undefined;
+
+  constructor(target: ReportTarget, statements: readonly SqlStatement[]) {
+    this.#target = target;
+    this.#statements = statements;
+    this.#startMs = target.runner.runtime.nowMs();
+  }
+
+  /** Returns the error to throw. */
+  fail(error: unknown): Error {
+    this.#error = this.trace.place(error as Error);
+    return this.#error;
+  }
+
+  end(result: Counted): void {
+    const { database, runner, defaults: { onCall, reportParams }, inTransaction = false } = this.#target;
+    if (onCall === undefined) return;
+    void callHook(onCall, {
+      database,
+      sql: this.#statements.map(({ sql }) => sql).join(";\n"),
+      ...reportParams === true && { params: this.#statements.map(({ params = [] }) => params) },
+      inTransaction,
+      durationMs: runner.runtime.nowMs() - this.#startMs,
+      attempts: this.trace.attempts,
+      node: this.trace.node,
+      ...countsOf(result),
+      error: this.#error,
+    });
   }
 }
 

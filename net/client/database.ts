@@ -76,6 +76,8 @@ import type {
   WriteOutcome,
 } from "./values/row_types.ts";
 import { batch, execute, queue } from "./write_calls.ts";
+import { databaseBatches } from "./streams/database_batches.ts";
+import { type RowStream, rowStream } from "./streams/row_stream.ts";
 import { type BeginOptions, ExplicitTransaction } from "./transactions/explicit_transaction.ts";
 import { runTransaction, streamOptions } from "./transactions/run_transaction.ts";
 import type { Transaction, TransactionOptions } from "./transactions/transaction.ts";
@@ -197,6 +199,26 @@ export class Database {
     }
     const { rows, columns, types, index, timeMs } = await this.execute<Row>(text, undefined, options);
     return { rows, columns, types, index, timeMs, level: "linearizable", ageMs: undefined };
+  }
+
+  /**
+   * Reads a result of any size from one snapshot: `for await (const row of db.stream(query))`. `timeoutMs` limits
+   * each wait for rows, not the loop. If the stream is cut after its first row, the loop throws.
+   */
+  stream<Row extends object = SqlRow, const Given = never, Format extends string = string>(
+    text: TextWith<Row, Given>,
+    params?: AfterText<Given, Row, QueryOptions, Format>,
+    options?: WithFormat<QueryOptions, Format>,
+  ): RowStream<RowAs<Format, Row>> {
+    const target = this[QUERY_TARGET];
+    const { statement, options: own } = readArguments<QueryOptions>(this.#defaults, text, params, options);
+    checkOptions("query", own);
+    return rowStream(
+      target,
+      statement,
+      own.signal,
+      (trace) => databaseBatches(target, statement, own, trace),
+    );
   }
 
   /**

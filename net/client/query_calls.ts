@@ -29,7 +29,7 @@ export async function query<Row extends object>(
 ): Promise<QueryResult<Row>> {
   const response = await runLongCall(
     target.runner,
-    (toNodeMs) => toCall(target, statement, options, toNodeMs, trace),
+    (toNodeMs) => toQueryCall(target, statement, options, toNodeMs, trace),
   );
   return {
     rows: toRows<Row>(response, options),
@@ -71,7 +71,7 @@ export async function queryInto(
   };
   try {
     await runLongCall(target.runner, (toNodeMs) => ({
-      ...toCall(target, statement, { ...options, signal: ended.signal }, toNodeMs, trace),
+      ...toQueryCall(target, statement, { ...options, signal: ended.signal }, toNodeMs, trace),
       openSink: openWatchedSink,
     }));
   } catch (error) {
@@ -84,7 +84,7 @@ export async function queryInto(
 const levelOf = ({ defaults }: QueryTarget, { level, asOf }: QueryOptions) =>
   level ?? (asOf === undefined ? defaults.level : "as_of");
 
-function toCall(
+export function toQueryCall(
   target: QueryTarget,
   statement: SqlStatement,
   options: QueryOptions,

@@ -5,6 +5,7 @@ import { CallResultWriter } from "../protocols/dqlite/call_result_writer.ts";
 import { TableWriter } from "../protocols/line/result_writer.ts";
 import { CsvResultWriter } from "../server/http/csv_result_writer.ts";
 import { ProcedureResultWriter } from "../server/http/procedure_result_writer.ts";
+import { ROW_LINES, RowLinesWriter } from "../server/sessions/row_lines.ts";
 import { HranaResultWriter, PlainResultWriter } from "../protocols/hrana/result_writer.ts";
 import { MysqlResultWriter } from "../protocols/mysql/packets/result_writer.ts";
 import { MYSQL_FUNCTIONS, sleptMs } from "../protocols/mysql/functions/mysql_functions.ts";
@@ -12,6 +13,7 @@ import { MYSQL_FUNCTIONS, sleptMs } from "../protocols/mysql/functions/mysql_fun
 const formats: ResultFormats = {
   ...API_FORMATS,
   csv: () => new CsvResultWriter(),
+  [ROW_LINES]: () => new RowLinesWriter(),
   procedure_json: () => new ProcedureResultWriter("json"),
   procedure_msgpack: () => new ProcedureResultWriter("msgpack"),
   dqlite: () => new DqliteResultWriter(),

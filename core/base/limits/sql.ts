@@ -43,6 +43,8 @@ export const SQL_LIMITS = {
    * A longer `net_write_timeout` extends it.
    */
   spoolIdleMsMax: 120_000,
+  /** Maximum time that a row stream waits for its client. A slow one seems paused until it has read megabytes of socket buffers. */
+  rowStreamPauseMsMax: 86_400_000,
   /** Default time limit for a statement, so that a runaway statement cannot occupy an executor indefinitely. */
   statementMsMax: 30_000,
   /**

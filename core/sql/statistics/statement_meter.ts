@@ -122,10 +122,11 @@ export class StatementMeter {
 
   /**
    * Returns and clears the tallies of the latest request. A request that will be sent again has none: it lacked
-   * module code, or it is a write that was first tried as a query.
+   * module code or a spool, or it is a write that was first tried as a query.
    */
   take(isQuery = true): Tally[] | undefined {
     const isResent = this.#error?.details.module_code !== undefined ||
+      this.#error?.details.limit?.name === "spoolPartBytes" ||
       (isQuery && this.#error?.code === "read_only" && this.#error.details.thrown === undefined);
     const tallies = isResent ? undefined : this.#tallies;
     this.#tallies = this.#failure = this.#error = undefined;

@@ -116,6 +116,10 @@ export class CallRunner {
     return this.router.routes.home.known.id;
   }
 
+  get answerBytesMax(): number {
+    return this.#options.answerBytesMax;
+  }
+
   /** The highest log index seen in any response. */
   get seenIndex(): number {
     return this.#seenIndex;

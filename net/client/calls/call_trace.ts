@@ -19,7 +19,7 @@ export class CallTrace {
     if (!isWalraftError(error) || placed.has(error)) return error;
     placed.add(error);
     const stack = String(this.#site.stack).replace(
-      /^.*(?:errorWithFrames|CallTrace|members_initializer).*\n/gm,
+      /^.*(?:errorWithFrames|CallTrace|ReportedCall|members_initializer).*\n/gm,
       "",
     );
     // Only V8 starts a stack with the message.

@@ -1,3 +1,5 @@
+import { WalraftError } from "../walraft_error.ts";
+
 /** Creating a real signal is slow in Node.js, and sharing one would cause warnings about too many listeners. */
 export const NEVER_ABORTED = {
   aborted: false,
@@ -17,4 +19,16 @@ export function eitherSignal(
   for (const each of [first, second]) each.addEventListener("abort", abort);
   const release = (): void => [first, second].forEach((each) => each.removeEventListener("abort", abort));
   return { signal: controller.signal, release };
+}
+
+/** Returns the error for a call that was aborted while none of its requests was in flight. */
+export function cancelledBy({ reason }: AbortSignal): WalraftError {
+  const message = "The call was aborted";
+  return new WalraftError({
+    code: "cancelled",
+    message,
+    retry: "safe",
+    mayHaveCommitted: false,
+    cause: reason,
+  });
 }

@@ -165,8 +165,30 @@ class Connection implements DatabaseConnection {
     return { rows, numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
   }
 
-  async *streamQuery<Row>(query: CompiledQuery): AsyncIterableIterator<QueryResult<Row>> {
-    yield await this.#run<Row>(query);
+  async *streamQuery<Row>(
+    query: CompiledQuery,
+    chunkSize: number = 100,
+    { signal }: { readonly signal?: AbortSignal | undefined } = {},
+  ): AsyncIterableIterator<QueryResult<Row>> {
+    if (!isCertainlyRead(query.sql)) return yield await this.#run<Row>(query);
+    await this.#rejectIfLate();
+    const transaction = this.#attempt ?? this.#own;
+    // An abort would end the transaction, whereas Kysely only abandons the stream.
+    const stream = transaction?.stream<Row & object>(query.sql, query.parameters as SqlParameters) ??
+      this.database.stream<Row & object>(query.sql, query.parameters as SqlParameters, signal && { signal });
+    const rows: Row[] = [];
+    let hasYielded = false;
+    try {
+      for await (const row of stream) {
+        if (rows.push(row) < chunkSize) continue;
+        hasYielded = true;
+        yield { rows: rows.splice(0) };
+      }
+    } catch (error) {
+      if (hasYielded || !needsPlainQuery(error)) throw error;
+      return yield await this.#run<Row>(query);
+    }
+    yield { rows };
   }
 
   /** Transactions are serializable, which satisfies every isolation level. */
@@ -205,6 +227,12 @@ function isRead(sql: string): boolean {
   return keyword === "WITH"
     ? !/\bRETURNING\b/i.test(sql)
     : /^(?:SELECT|VALUES|EXPLAIN|PRAGMA)$/.test(keyword);
+}
+
+/** Whether an ordinary query may succeed: a node is too old for streams, or the database does not exist yet. */
+function needsPlainQuery(error: unknown): boolean {
+  return isWalraftError(error) &&
+    /^(?:not_found|method_not_allowed|statement_refused|read_only|database_not_found)$/.test(error.code);
 }
 
 function isCertainlyRead(sql: string): boolean {

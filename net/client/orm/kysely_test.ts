@@ -178,3 +178,24 @@ Deno.test("cancelQuery() stops a read, and lets a write finish", async () => {
   assert.equal((await run("DELETE FROM t")).numAffectedRows, 1n);
   await assert.doesNotReject(run("WITH n AS (SELECT 1) DELETE FROM t"));
 });
+
+test("streams a read, and fetches a write's result or an older node's whole", 1, async (orm, { runtime }) => {
+  const rows = [1, 2, 3].map((v) => ({ v }));
+  assert.deepEqual(await Array.fromAsync(orm.insertInto("t").values(rows).returning("v").stream()), rows);
+  const read = (from: Orm) => Array.fromAsync(from.selectFrom("t").select("v").stream(2));
+  for (const mode of ["read only", "read write"] as const) {
+    assert.deepEqual(await orm.transaction().setAccessMode(mode).execute(read), rows);
+  }
+  for (const [route, expected] of [["stream", ["stream"]], ["unknown", ["stream", "query"]]] as const) {
+    const routes: unknown[] = [];
+    const fetch: typeof runtime.fetch = (url, init) => {
+      routes.push(url.split("/").at(-1));
+      return runtime.fetch(url.replace("stream", route), init);
+    };
+    const db = connect("http://127.0.0.1:8001", { database: "main", discover: false, fetch });
+    assert.deepEqual([
+      await read(new Kysely({ dialect: new WalraftDialect(db) })),
+      routes.filter((each) => each !== "livez"),
+    ], [rows, expected]);
+  }
+});

@@ -16,6 +16,9 @@ import type {
   TextWith,
   WithFormat,
 } from "../values/inferred_types.ts";
+import { type Runtime, webRuntime } from "../calls/runtime.ts";
+import { type RowStream, rowStream } from "../streams/row_stream.ts";
+import { transactionBatches } from "../streams/transaction_batches.ts";
 import { checkOptions } from "../values/method_options.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
 import { type HranaResult, type HranaStatement, toStatementResult } from "./hrana_values.ts";
@@ -44,16 +47,17 @@ export interface TransactionOptions extends CallOptions, Pick<WriteOptions, "gua
  */
 export type TransactionCallOptions = Omit<RunOptions, "asOf" | "dryRun" | "idempotencyKey">;
 
-type Settings = ReportTarget & Pick<Partial<TransactionTarget>, "guard"> & {
-  readonly defaults: ValueDefaults;
-};
+/** The CLI runs transactions on its own stream, which has no settings and returns whole results. */
+type Stream = Pick<TransactionStream, "run"> & Partial<Pick<TransactionStream, "send">>;
 
-/** For a transaction that the CLI runs on its own stream. */
-const NO_SETTINGS: Settings = { database: "", runner: { runtime: { nowMs: () => 0 } }, defaults: {} };
+interface Settings extends ReportTarget, Partial<Pick<TransactionTarget, "guard">> {
+  readonly runner: { readonly runtime: Runtime };
+  readonly defaults: ValueDefaults & ReportTarget["defaults"];
+}
 
 /** An open transaction. Its calls run in order and see its uncommitted changes. */
 export class Transaction {
-  readonly #stream: Pick<TransactionStream, "run">;
+  readonly #stream: Stream;
   readonly #settings: Settings;
   #last: Promise<unknown> = Promise.resolve();
   #isOver = false;
@@ -61,7 +65,10 @@ export class Transaction {
   readonly jobs: JobAdder = transactionJobs((sql, values) => this.run(sql, values));
 
   /** Do not call this directly. Use `Database.transaction`. */
-  constructor(stream: Pick<TransactionStream, "run">, settings: Settings = NO_SETTINGS) {
+  constructor(
+    stream: Stream,
+    settings: Settings = { database: "", runner: { runtime: webRuntime() }, defaults: {} },
+  ) {
     this.#settings = settings;
     this.#stream = stream;
   }
@@ -102,6 +109,36 @@ export class Transaction {
     options?: Omit<TransactionCallOptions, "rows">,
   ): Promise<Row | undefined> {
     return (await this.run<Row, Given>(text, params, options)).rows[0];
+  }
+
+  /** Like `Database.stream`. Once the transaction has written or taken the write lock, the whole result is fetched. */
+  stream<Row extends object = SqlRow, const Given = never, Format extends string = string>(
+    text: TextWith<Row, Given>,
+    params?: AfterText<Given, Row, TransactionCallOptions, Format>,
+    given?: WithFormat<TransactionCallOptions, Format>,
+  ): RowStream<RowAs<Format, Row>> {
+    const settings = this.#settings;
+    const { runtime } = settings.runner;
+    const { statement, options } = readArguments<TransactionCallOptions>(
+      settings.defaults,
+      text,
+      params,
+      given,
+    );
+    checkOptions("tx.run", options);
+    const { signal, timeoutMs, guard = settings.guard } = options;
+    const encoded = checkedStatements([statement], guard === true).map((each) => ({
+      ...each,
+      stream_rows: true,
+    }));
+    return rowStream(settings, statement, signal, (trace) => {
+      const call = { trace, signal, deadlineMs: runtime.nowMs() + (timeoutMs ?? Infinity) };
+      return transactionBatches<RowAs<Format, Row>>({
+        open: async () => (await this.#inTurn(() => this.#stream.run(encoded, call)))[0]!,
+        send: (request) => this.#inTurn(() => this.#stream.send!(request)),
+        runtime,
+      }, options);
+    });
   }
 
   /**
@@ -153,25 +190,30 @@ export class Transaction {
     options: TransactionCallOptions,
     foreignKeys: ForeignKeyOptions["foreignKeys"] = "on",
   ): Promise<{ results: StatementResult<Row>[] }> {
-    if (this.#isOver) {
-      throw invalidArgument(
-        "Cannot use the transaction: it has ended; await every call before it commits or its function returns",
-      );
-    }
     const settings = this.#settings;
     const { signal, timeoutMs, guard = settings.guard } = options;
     const deadlineMs = settings.runner.runtime.nowMs() + (timeoutMs ?? Infinity);
     return await reported(settings, statements, options, async (trace) => {
       const encoded = checkedStatements(statements, guard === true);
       const call = { trace, signal, deadlineMs };
-      const results = this.#last.then(() =>
+      const results = await this.#inTurn(() =>
         foreignKeys === "on"
           ? this.#stream.run(encoded, call)
           : this.#runWithoutForeignKeys(encoded, foreignKeys === "off", call)
       );
-      this.#last = results.catch(() => {});
-      return { results: (await results).map((result) => toStatementResult<Row>(result, options)) };
+      return { results: results.map((result) => toStatementResult<Row>(result, options)) };
     });
+  }
+
+  async #inTurn<T>(send: () => Promise<T>): Promise<T> {
+    if (this.#isOver) {
+      throw invalidArgument(
+        "Cannot use the transaction: it has ended; await every call before it commits or its function returns",
+      );
+    }
+    const result = this.#last.then(send);
+    this.#last = result.catch(() => {});
+    return await result;
   }
 
   async #runWithoutForeignKeys(

@@ -3,7 +3,7 @@ import type { Call, Json } from "../calls/attempt.ts";
 import { reported } from "../call_reports.ts";
 import { CallTrace } from "../calls/call_trace.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
-import { eitherSignal } from "../calls/signals.ts";
+import { cancelledBy, eitherSignal } from "../calls/signals.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
@@ -71,7 +71,7 @@ export class TransactionStream {
     const trace = new CallTrace();
     return new Promise((_, reject) => {
       const onAbort = (): void => {
-        reject(this.#end(trace.place(cancelled(signal)), false));
+        reject(this.#end(trace.place(cancelledBy(signal)), false));
         // A request that is in flight fails too, and then rolls back.
         if (!this.#isSending) void this.rollback();
       };
@@ -104,7 +104,7 @@ export class TransactionStream {
    * @param hops the number of clusters that have already reported a move
    */
   async run(statements: readonly HranaStatement[], call: StreamCall, hops = 0): Promise<HranaResult[]> {
-    if (call.signal?.aborted) throw this.#failure ?? cancelled(call.signal);
+    if (call.signal?.aborted) throw this.#failure ?? cancelledBy(call.signal);
     const isList = statements.length > 1;
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
     const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
@@ -116,7 +116,7 @@ export class TransactionStream {
       const conds = [ok(before.length - 1), { type: "not", cond: ok(all.length - 1) }];
       steps.push({ stmt: { sql: "ROLLBACK TO batch" }, condition: { type: "and", conds } });
     }
-    const { step_results: results, step_errors: errors } = await this.#send(steps, false, call);
+    const { step_results: results, step_errors: errors } = await this.#send(batchOf(steps), false, call);
     this.#hasChanges ||= results.some((result) => result !== null && result.affected_row_count > 0);
     const failed = errors.findIndex((error) => error !== null);
     if (failed < 0) return results.slice(before.length, before.length + statements.length) as HranaResult[];
@@ -129,6 +129,11 @@ export class TransactionStream {
     }
     const isLost = error.retry === "safe" || this.#wasMoved(error);
     throw isLost || failed < first.length ? this.#end(error, isLost) : error;
+  }
+
+  /** Sends a request that runs no statement, and returns its result. Any failure ends the transaction. */
+  send(request: Json): Promise<unknown> {
+    return this.#send(request, false, { trace: new CallTrace() });
   }
 
   /** Abandons a stream whose first request met a move, so that the next request goes to the new cluster. */
@@ -155,7 +160,9 @@ export class TransactionStream {
   async #commit(trace: CallTrace): Promise<void> {
     const kind = this.#commitKind;
     try {
-      const { step_errors: [failed] } = await this.#send([{ stmt: { sql: "COMMIT" } }], true, { trace });
+      const { step_errors: [failed] } = await this.#send(batchOf([{ stmt: { sql: "COMMIT" } }]), true, {
+        trace,
+      });
       if (failed === null || failed === undefined) return;
       const error = toError(failed.error);
       throw this.#end(error, error.retry === "safe" || this.#wasMoved(error));
@@ -195,7 +202,7 @@ export class TransactionStream {
   async #close(trace?: CallTrace): Promise<void> {
     if (this.#baton === undefined) return;
     const confirms = this.#hasChanges && this.#failure === undefined;
-    const requests = confirms ? [{ type: "batch", batch: { steps: [{ stmt: { sql: "ROLLBACK" } }] } }] : [];
+    const requests = confirms ? [batchOf([{ stmt: { sql: "ROLLBACK" } }])] : [];
     const response = this.#request(requests, true, { timeoutMs: ROLLBACK_MS_MAX, trace });
     this.#baton = undefined;
     const isConfirmed = await response.then(
@@ -206,7 +213,7 @@ export class TransactionStream {
   }
 
   /** @param isLast whether this request commits and closes the stream */
-  async #send(steps: readonly Json[], isLast: boolean, call: StreamCall): Promise<BatchResult> {
+  async #send(request: Json, isLast: boolean, call: StreamCall): Promise<BatchResult> {
     const { runner, deadlineMs } = this.#options;
     const { trace, deadlineMs: ownDeadlineMs = Infinity } = call;
     if (this.#failure !== undefined) throw this.#failure;
@@ -218,7 +225,7 @@ export class TransactionStream {
       const raisesTimeout = this.#baton === undefined && Math.floor(remainingMs) > STATEMENT_MS_DEFAULT;
       const settings = raisesTimeout ? [timeoutRequest(remainingMs)] : [];
       const { [settings.length]: result } = await this.#request(
-        [...settings, { type: "batch", batch: { steps } }],
+        [...settings, request],
         isLast,
         { timeoutMs: Math.min(remainingMs, ownDeadlineMs - runner.runtime.nowMs()), signal, trace },
       );
@@ -302,18 +309,11 @@ export class TransactionStream {
 export function timeoutRequest(timeoutMs: number): Json {
   const values = new Set([toNodeTimeoutMs(timeoutMs), toNodeTimeoutMs(timeoutMs, LONGEST_MS)]);
   const steps = [...values].map((ms) => ({ stmt: { sql: `PRAGMA statement_timeout = ${ms}` } }));
-  return { type: "batch", batch: { steps } };
+  return batchOf(steps);
 }
 
-function cancelled({ reason }: AbortSignal): WalraftError {
-  const message = "The call was aborted";
-  return new WalraftError({
-    code: "cancelled",
-    message,
-    retry: "safe",
-    mayHaveCommitted: false,
-    cause: reason,
-  });
+function batchOf(steps: readonly Json[]): Json {
+  return { type: "batch", batch: { steps } };
 }
 
 function timeoutError(): WalraftError {

@@ -47,6 +47,8 @@ export const Stmt = z.object({
     z.array(z.object({ name: z.string(), value: Value })).max(LIMITS.parametersPerStatementMax),
   ),
   want_rows: optional(z.boolean()),
+  /** An extension for walraft's client. See `RowCursors`. Release 0.8 and earlier ignore it. */
+  stream_rows: z.boolean().optional(),
 });
 export type Stmt = z.output<typeof Stmt>;
 
@@ -89,6 +91,7 @@ export const StreamRequest = z.discriminatedUnion("type", [
   z.object({ type: z.literal("close_sql"), sql_id: sqlId }),
   // `want_lock` is an extension for walraft's shell. It adds `holds_lock` to the response.
   z.object({ type: z.literal("get_autocommit"), want_lock: z.boolean().optional() }),
+  z.object({ type: z.enum(["next_rows", "close_rows"]), cursor: z.int() }),
   z.object({ type: z.literal("close") }),
 ]);
 export type StreamRequest = z.output<typeof StreamRequest>;

@@ -26,6 +26,7 @@ import type { StreamState } from "./stream_state.ts";
 import { streamExpired, StreamTable } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 import { Drain } from "../../server/waits/drain.ts";
+import { RowCursors } from "./row_cursors.ts";
 import { OpenTransactions } from "./open_transactions.ts";
 
 /** An HTTP request for one database. */
@@ -78,6 +79,7 @@ const UTF8 = new TextEncoder();
 export class HranaService {
   readonly #node: NodeService;
   readonly #access: Access;
+  readonly #clock: Clock;
   readonly #createDatabases: boolean;
   readonly #streams: StreamTable;
   readonly #switches: ForeignKeySwitches;
@@ -101,6 +103,7 @@ export class HranaService {
     this.memory = memory;
     this.#node = node;
     this.#access = access;
+    this.#clock = clock;
     this.#createDatabases = createDatabases;
     this.#streams = new StreamTable(node.nodeId, clock, random);
     this.#switches = new ForeignKeySwitches(node, clock, random);
@@ -423,7 +426,8 @@ export class HranaService {
         isGo: native?.driver === "go",
       })
       : new Session(node, database, options);
-    return new Stream(session, client, this.memory, async () => {
+    const cursors = new RowCursors({ node, responses, signal: NEVER, clock: this.#clock });
+    return new Stream(session, client, this.memory, cursors, async () => {
       await compatibility.refresh(database);
       return compatibility.get(database, "libsqlUniqueCode") ??
         RELEASE_SETTINGS[compatibility.release(database)]?.libsqlUniqueCode ?? undefined;

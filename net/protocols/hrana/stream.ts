@@ -8,6 +8,7 @@ import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { PendingResponses } from "../../server/sessions/pending_responses.ts";
 import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
+import { ROW_LINES } from "../../server/sessions/row_lines.ts";
 import { Session } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
@@ -18,6 +19,7 @@ import { endsTransaction, isQuery, mayOutlastStream, sqlOf, type TextOrId } from
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
 import { encodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
+import type { RowCursors } from "./row_cursors.ts";
 import { StoredSql } from "./stored_sql.ts";
 import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
 
@@ -36,6 +38,7 @@ export class Stream {
   readonly #uniqueCode: () => Promise<string | undefined>;
   readonly #pending: PendingResponses;
   readonly #storedSql: StoredSql;
+  readonly #cursors: RowCursors;
   /** IDs of the stored SQL strings that end a transaction. */
   readonly #endings = new Set<number>();
   isClosed = false;
@@ -83,11 +86,13 @@ export class Stream {
     session: Session,
     client: Principal,
     memory: ClientMemory,
+    cursors: RowCursors,
     uniqueCode: () => Promise<string | undefined>,
   ) {
     this.#uniqueCode = uniqueCode;
     this.#session = session;
     this.#client = client;
+    this.#cursors = cursors;
     this.#pending = memory.responses;
     this.#storedSql = new StoredSql(memory);
   }
@@ -243,6 +248,12 @@ export class Stream {
         const holdsLock = request.want_lock ? this.#session.transaction.blocksWriters : undefined;
         return [JSON.stringify({ type, is_autocommit: this.#session.isAutocommit, holds_lock: holdsLock })];
       }
+      case "next_rows":
+        this.#requireFreeSpace();
+        return [JSON.stringify({ type, result: await this.#cursors.next(request.cursor) })];
+      case "close_rows":
+        this.#cursors.close(request.cursor);
+        break;
       case "close":
         await this.closeForClient();
     }
@@ -251,9 +262,23 @@ export class Stream {
 
   /** @throws NodeError */
   async execute(stmt: Stmt, signal: CancelSignal): Promise<Json> {
+    if (stmt.stream_rows === true && this.#mayStream(stmt)) return await this.#streamRows(stmt, signal);
     const fields = await this.#run(stmt, signal);
     const rows = (stmt.want_rows ?? true) && hasRows(fields) ? fields.bytes : '"cols":[],"rows":[]';
     return ["{", rows, `,${outcomeOf(fields)}}`];
+  }
+
+  /** Only a query on a snapshot can be spooled. The client also accepts an ordinary result. */
+  #mayStream(stmt: Stmt): boolean {
+    const { isOpen, holdsLock, mayHaveChanges } = this.#session.transaction;
+    return isOpen && !holdsLock && !mayHaveChanges && isQuery(onlyStatement(this.#textOf(stmt)));
+  }
+
+  async #streamRows(stmt: Stmt, signal: CancelSignal): Promise<Json> {
+    const fields = await this.#run(stmt, signal, ROW_LINES).catch((error) =>
+      this.#session.maySpool(error) ? this.#run(stmt, signal, ROW_LINES, true) : Promise.reject(error)
+    );
+    return [JSON.stringify(await this.#cursors.open(fields))];
   }
 
   /** Runs the steps whose conditions hold. Statement errors are reported per step instead of being thrown. */
@@ -375,10 +400,11 @@ export class Stream {
     }
   }
 
-  async #run(stmt: Stmt, signal: CancelSignal, format?: string): Promise<EncodedFields> {
+  async #run(stmt: Stmt, signal: CancelSignal, format?: string, isSpooled?: boolean): Promise<EncodedFields> {
     this.#requireFreeSpace();
     const statement = onlyStatement(this.#textOf(stmt));
-    const fields = await this.#runStatement(statement, parametersOf(stmt), signal, format) ?? NOTHING;
+    const fields = await this.#runStatement(statement, parametersOf(stmt), signal, format, isSpooled) ??
+      NOTHING;
     const bytes = this.responseBytes + fields.bytes.length;
     // Only the result of a read can be rejected. A write has already taken effect, so its result must be
     // returned.
@@ -393,10 +419,15 @@ export class Stream {
     parameters: SqlParameters,
     signal: CancelSignal,
     format?: string,
+    isSpooled?: boolean,
   ): Promise<EncodedFields | undefined> {
     const later = this.#laterStatements;
     this.#laterStatements = undefined;
-    const options = { format, endsInRequest: () => endsInRequest(statement, this.#restOfRequest(later)) };
+    const options = {
+      format,
+      isSpooled,
+      endsInRequest: () => endsInRequest(statement, this.#restOfRequest(later)),
+    };
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
     if (this.#fenced !== undefined && statement.kind !== "rollback") throw this.#fenced;
     const wasRepeatable = this.#isRepeatable;
@@ -445,6 +476,7 @@ export class Stream {
     this.isClosed = true;
     this.onClose();
     this.#storedSql.close();
+    this.#cursors.closeAll();
     await this.#session.close();
   }
 

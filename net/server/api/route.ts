@@ -34,6 +34,7 @@ export type RouteId =
   | "acknowledge"
   | "delete_consumer"
   | "query"
+  | "stream"
   | "execute"
   | "batch"
   | "outcome"

@@ -327,6 +327,18 @@ export const ROUTES: readonly Route[] = [
     errors: READ,
   },
   {
+    id: "stream",
+    method: "POST",
+    path: `${DATABASE}/stream`,
+    needs: "read",
+    summary: "Run a read-only query whose result can have any size, and return one JSON line for each row",
+    takes: "body",
+    request: "StreamRequest",
+    status: 200,
+    response: "application/x-ndjson",
+    errors: READ,
+  },
+  {
     id: "execute",
     method: "POST",
     path: `${DATABASE}/execute`,

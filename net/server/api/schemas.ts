@@ -93,6 +93,13 @@ export const QueryRequestBody = StatementRequest.extend({
 })
   .superRefine(checkLevel);
 
+export const StreamRequestBody = StatementRequest.extend({
+  ...LEVEL,
+  rows: z.literal("arrays").default("arrays"),
+  timeout_ms: StatementTimeoutMs,
+})
+  .superRefine(checkLevel);
+
 function checkLevel(body: GivenLevel, context: z.RefinementCtx): void {
   const level = body.level ?? impliedLevel(body.as_of);
   const reject = (field: "index" | "max_age_ms" | "as_of", message: string) =>
@@ -486,6 +493,7 @@ export const REQUEST_SCHEMAS = {
   Parameters,
   Statement: StatementRequest,
   QueryRequest: QueryRequestBody,
+  StreamRequest: StreamRequestBody,
   ExecuteRequest: ExecuteRequestBody,
   BatchRequest: BatchRequestBody,
   CallInput,

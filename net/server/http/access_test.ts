@@ -29,6 +29,7 @@ const CLIENTS: readonly (readonly [Role, readonly Grant[], readonly Need[]])[] =
 const BODIES: Readonly<Record<string, object>> = {
   create_database: { name: "shop" },
   query: { sql: "SELECT 1" },
+  stream: { sql: "SELECT 1" },
   execute: { sql: "DELETE FROM t" },
   batch: { statements: [{ sql: "DELETE FROM t" }] },
   ready_jobs: { names: ["*"], databases: ["sh*"], wait_ms: 0 },

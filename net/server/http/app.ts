@@ -47,6 +47,7 @@ import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
 import { fleet, fleetOptions, fleetStep, listMoved, locate } from "./handlers/fleet.ts";
 import { subscribe } from "./handlers/live.ts";
 import { query } from "./handlers/query.ts";
+import { stream } from "./handlers/stream.ts";
 import { listCompatibility, setCompatibility } from "./handlers/compatibility.ts";
 import { acknowledge, deleteConsumer, listConsumers } from "./handlers/consumers.ts";
 import { listQuotas, setQuota } from "./handlers/quotas.ts";
@@ -140,6 +141,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   cluster_statistics: clusterStatistics,
   cancel,
   query,
+  stream,
   execute,
   batch,
   outcome,

@@ -61,7 +61,7 @@ export interface StreamBody {
   readonly length: number | undefined;
   /** The body's data. The iterator's `return` is called if the client disconnects early. */
   readonly chunks: AsyncIterator<Uint8Array>;
-  /** Extends the server's limit on how long the client may read nothing. Requires a `length`. */
+  /** Extends the server's limit on how long the client may read nothing. */
   readonly pauseMsMax?: Milliseconds | undefined;
 }
 

@@ -116,9 +116,12 @@ async function writeEach(
   io: ConnectionIo,
   head: string,
   sent: readonly (Uint8Array | string)[],
+  pauseMsMax?: StreamBody["pauseMsMax"],
 ): Promise<void> {
-  await io.write(HEAD_ENCODER.encode(head));
-  for (const part of sent) await io.write(typeof part === "string" ? HEAD_ENCODER.encode(part) : part);
+  await io.write(HEAD_ENCODER.encode(head), pauseMsMax);
+  for (const part of sent) {
+    await io.write(typeof part === "string" ? HEAD_ENCODER.encode(part) : part, pauseMsMax);
+  }
 }
 
 /** Adjacent strings are encoded together, because most of the encoder's cost is per-call overhead. */
@@ -170,15 +173,16 @@ async function writeChunked(io: ConnectionIo, body: StreamBody): Promise<void> {
     // A chunk of length 0 would end the body.
     if (chunk.length === 0) continue;
     const [size, parts] = [chunk.length.toString(16) + "\r\n", [chunk, "\r\n"]];
-    if (chunk.length <= ONE_WRITE_BYTES) await io.write(join(size, parts, bodyLength(parts)));
-    else await writeEach(io, size, parts);
+    if (chunk.length <= ONE_WRITE_BYTES) {
+      await io.write(join(size, parts, bodyLength(parts)), body.pauseMsMax);
+    } else await writeEach(io, size, parts, body.pauseMsMax);
   }
-  await io.write(HEAD_ENCODER.encode("0\r\n\r\n"));
+  await io.write(HEAD_ENCODER.encode("0\r\n\r\n"), body.pauseMsMax);
 }
 
 async function writeToEnd(io: ConnectionIo, body: StreamBody): Promise<void> {
   for (let chunk = await nextChunk(io, body); chunk !== undefined; chunk = await nextChunk(io, body)) {
-    await io.write(chunk);
+    await io.write(chunk, body.pauseMsMax);
   }
 }
 

@@ -352,6 +352,22 @@ Deno.test("a client that does not read its response is disconnected after the wr
     assert.equal(metrics.responses.bytes, 0);
   }, () => Promise.resolve({ status: 200, headers: [], body: [LARGE] })));
 
+Deno.test("a chunked response can extend the write timeout", () => {
+  let isWriting = false;
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    isWriting = true;
+    yield LARGE;
+  }
+  const body = { length: undefined, chunks: chunks(), pauseMsMax: 20 * LIMITS.responseWriteMsMax };
+  return withServer(async ({ connect, clock, metrics }) => {
+    await (await connect()).send(GET);
+    await until(() => isWriting, "the response to start");
+    const startMs = clock.nowMs();
+    await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(10_000));
+    assert.ok(clock.nowMs() - startMs >= body.pauseMsMax);
+  }, () => Promise.resolve({ status: 200, headers: [], body }));
+});
+
 Deno.test("new requests are rejected while slow clients hold too many response bytes", () =>
   withServer(
     async ({ connect, metrics }) => {

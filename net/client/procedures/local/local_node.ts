@@ -74,6 +74,9 @@ export class LocalNode {
     const [, , , , ...call] = pathname.split("/").map(decodeURIComponent);
     const text = String(body ?? "null");
     if (pathname === "/v1/live") return this.#live(text, caller);
+    if (call[0] === "stream") {
+      return await toRowLines(await this.fetchAs(caller)(url.replace(/stream$/, "query"), { body: text }));
+    }
     try {
       if (call[0] === "call" && searchParams.has("wait_ms")) {
         await this.#wait(text, Number(searchParams.get("wait_ms")), signal ?? undefined);
@@ -208,4 +211,11 @@ function identityOf(statements: readonly LocalStatement[]): string {
 /** Converts the rows to the format that the request specifies. */
 function shaped(result: LocalResult, { rows = "arrays" }: Body): object {
   return rows === "arrays" ? result : { ...result, rows: rowObjects(result) };
+}
+
+/** Converts a query's response to a stream's. One connection has no snapshots, so the rows are read in advance. */
+async function toRowLines(response: Response): Promise<Response> {
+  if (!response.ok) return response;
+  const { columns, rows, index } = await response.json();
+  return new Response([{ columns }, ...rows, { index }].map((line) => `${JSON.stringify(line)}\n`).join(""));
 }

@@ -22,8 +22,19 @@ function queryWith(
   body: Output<typeof QueryRequestBody>,
 ): MaybePromise<HttpResponse> {
   const accept = exchange.request.headers.get("accept");
+  const request = toQueryRequest(exchange, database, body, acceptsCsv(accept) ? "csv" : exchange.format);
+  if (acceptsEvents(accept)) return streamQuery(exchange, { ...request, format: "json", signal: undefined });
+  return handleQuery(exchange, request);
+}
+
+export function toQueryRequest(
+  exchange: Exchange,
+  database: string,
+  body: Output<typeof QueryRequestBody>,
+  format: QueryRequest["format"],
+): QueryRequest {
   const { level, asOf } = toLevel(body);
-  const request: QueryRequest = {
+  return {
     database,
     sql: body.sql,
     parameters: body.params,
@@ -32,12 +43,10 @@ function queryWith(
     maxAgeMs: body.max_age_ms,
     asOf,
     timeoutMs: body.timeout_ms,
-    format: acceptsCsv(accept) ? "csv" : exchange.format,
+    format,
     rowShape: body.rows,
     signal: exchange.request.signal,
   };
-  if (acceptsEvents(accept)) return streamQuery(exchange, { ...request, format: "json", signal: undefined });
-  return handleQuery(exchange, request);
 }
 
 export function handleQuery(exchange: Exchange, request: QueryRequest): MaybePromise<HttpResponse> {

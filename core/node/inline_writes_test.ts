@@ -111,7 +111,7 @@ Deno.test("a write that does too much work inline is undone and runs once in an 
   });
 });
 
-Deno.test("writes with large parameters, functions, triggers or idempotency keys never run inline", async () => {
+Deno.test("writes with large parameters, functions or triggers never run inline", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     ok(!await isShort(cluster, () => run(INSERT, ["x".repeat(20_000)])));
@@ -122,9 +122,25 @@ Deno.test("writes with large parameters, functions, triggers or idempotency keys
       ok(!await isShort(cluster, () => run("UPDATE heard SET v = upper(v) WHERE rowid = ?", [row])));
     }
     strictEqual((await cluster.rows(1, "SELECT * FROM heard")).length, 40);
-    const keyed = (idempotencyKey: string) =>
-      cluster.finish(cluster.write(1, "UPDATE heard SET v = 'key' WHERE rowid = 1", { idempotencyKey }));
-    for (let row = 0; row < 40; row++) ok(!await isShort(cluster, () => keyed(`key ${row}`)));
+  });
+});
+
+Deno.test("a keyed write runs inline once an executor has created the key table, and is applied once", async () => {
+  await withTable(async (cluster, run) => {
+    const keyed = (key: string, value = key) =>
+      cluster.finish(
+        cluster.write(1, INSERT, { idempotencyKey: key, statements: [{ sql: INSERT, parameters: [value] }] }),
+      );
+    const rows = await warm(cluster, run);
+    ok(!await isShort(cluster, () => keyed("first")));
+    const more = await cluster.untilInline(1, "writes", (round) => keyed(`key ${round}`));
+    ok(await isShort(cluster, () => keyed("last")));
+    for (const key of ["first", "last"]) strictEqual((await keyed(key)).replayed, true);
+    await rejects(keyed("last", "other"), { code: "idempotency_mismatch" });
+    await cluster.restart(1);
+    await cluster.until(() => cluster.leader !== undefined);
+    strictEqual((await keyed("last")).replayed, true);
+    strictEqual((await cluster.rows(1, ALL)).length, rows + more + 2);
   });
 });
 

@@ -263,10 +263,9 @@ export class LocalExecutor implements Executor {
   schemaOf(database: Database, requests: readonly WriteJob[]): number | undefined {
     let schemaCookie: number | undefined;
     let count = 0;
-    for (const { statements, idempotencyKey, isDry } of requests) {
-      // These requests are too slow to run inline. An idempotency key requires writing and pruning the key
-      // table, and a dry run recompiles statements.
-      if (idempotencyKey !== undefined || isDry === true) return undefined;
+    for (const { statements, isDry } of requests) {
+      // A dry run recompiles statements, which is too slow to do inline.
+      if (isDry === true) return undefined;
       for (const statement of statements) {
         const cookie = this.#runner.statements.schemaCookie(database, statement);
         if (cookie === undefined || cookie !== (schemaCookie ??= cookie)) return undefined;

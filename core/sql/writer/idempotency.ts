@@ -11,6 +11,8 @@ import { isOrdinary, type SqlSession } from "../sql_session.ts";
 
 /** A smaller difference between the two clocks is drift. */
 const JUMP_MS_MIN = 1_000;
+/** One cleanup on the main thread removes at most this much. That is twice the keys that were added since the last one. */
+const INLINE_REMOVAL = { keys: 2 * LIMITS.idempotencyWritesPerRemoval, bytes: 64 * 1024 };
 
 /** An interactive transaction is stored as an empty batch, so older releases can report its outcome. */
 const TRANSACTION = {
@@ -39,6 +41,7 @@ const FIND_TABLE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 
 export class IdempotencyStore {
   readonly #session: SqlSession;
   readonly #clock: Clock;
+  readonly #isInline: boolean;
   /**
    * The existing key tables. A database can have two if leadership has alternated between old and new walraft
    * versions.
@@ -49,7 +52,9 @@ export class IdempotencyStore {
   #newest: { readonly table: string; readonly createdMs: number; readonly atMs: Milliseconds } | undefined;
   #jumps = { totalMs: 0, lastMs: -Infinity };
 
-  constructor(session: SqlSession, clock: Clock) {
+  /** @param isInline whether the session runs on the main thread, which leaves long work to an executor */
+  constructor(session: SqlSession, clock: Clock, isInline: boolean) {
+    this.#isInline = isInline;
     this.#session = session;
     this.#clock = clock;
   }
@@ -99,7 +104,7 @@ export class IdempotencyStore {
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
     const createdMs = this.#nextTime(name);
-    if (this.#writes % LIMITS.idempotencyWritesPerRemoval === 0) this.removeExpired();
+    if (this.#writes % LIMITS.idempotencyWritesPerRemoval === 0) this.#removeExpired();
     this.#writes += 1;
     const add = `INSERT INTO ${name}(key, request_hash, answer, created_at_ms) VALUES (?, ?, ?, ?)`;
     this.#session.internal(add, [key, requestHash, response, createdMs]);
@@ -129,11 +134,6 @@ export class IdempotencyStore {
       session.internal("RELEASE walraft_key");
       throw error;
     }
-  }
-
-  /** Whether `add` would leave the schema unchanged. */
-  hasTable(tableName: KeyTableName | undefined): boolean {
-    return tableName === undefined ? this.tables.length > 0 : this.tables.includes(KEY_TABLES[tableName]);
   }
 
   /** Whether the key that was just added is the only one of the last hour. */
@@ -167,16 +167,27 @@ export class IdempotencyStore {
    * @returns false if there were none
    */
   removeExpired(): boolean {
+    // The caller repeats this call until enough space is free.
+    if (this.#isInline) throw needsExecutor("make space for the key");
+    return this.#removeExpired();
+  }
+
+  #removeExpired(): boolean {
     const { table, createdMs, atMs } = this.#newest!;
     const hours = LIMITS.idempotencyKeyHours + Math.floor(this.#jumpedMs(atMs) / HOUR_MS);
     const expired = `SELECT ${expiredKeyTime(table, "created_at_ms", "?1", "?2")}`;
     const untilMs = this.#time(expired, [Math.floor(createdMs), hours]);
     // The row with the keys' page count has the time 0.
     if (untilMs === undefined || untilMs === 0) return false;
+    const count = this.#isInline ? INLINE_REMOVAL.keys : LIMITS.idempotencyKeysPerRemoval;
     for (const { name } of this.#tables) {
-      const remove = `DELETE FROM ${name} WHERE key IN
-        (SELECT key FROM ${name} WHERE created_at_ms <= ? ORDER BY created_at_ms LIMIT ${LIMITS.idempotencyKeysPerRemoval})`;
-      this.#session.internal(remove, [untilMs]);
+      const oldest = `FROM ${name} WHERE created_at_ms <= ? ORDER BY created_at_ms LIMIT ${count}`;
+      const isLarge =
+        `SELECT sum(bytes) FROM (SELECT length(answer) AS bytes ${oldest}) HAVING sum(bytes) > ${INLINE_REMOVAL.bytes}`;
+      if (this.#isInline && this.#session.internal(isLarge, [untilMs], () => true)) {
+        throw needsExecutor("remove large responses");
+      }
+      this.#session.internal(`DELETE FROM ${name} WHERE key IN (SELECT key ${oldest})`, [untilMs]);
     }
     return true;
   }
@@ -205,6 +216,8 @@ export class IdempotencyStore {
     const [present] = this.tables;
     const table = tableName === undefined ? present ?? plain : KEY_TABLES[tableName];
     if (this.#tables.includes(table)) return table;
+    // Inline statements are approved for one schema version.
+    if (this.#isInline) throw needsExecutor("create the key table");
     if (present === undefined) {
       this.#session.internal(plain.sql);
       this.#session.internal(plain.index.sql!);
@@ -218,6 +231,11 @@ export class IdempotencyStore {
   forget(): void {
     this.#tables = [];
   }
+}
+
+/** No client receives this error, because the main thread passes a stopped request to an executor. */
+function needsExecutor(work: string): NodeError {
+  return new NodeError("statement_timeout", `An executor must ${work}`);
 }
 
 function equals(a: Uint8Array, b: Uint8Array): boolean {

@@ -210,11 +210,8 @@ export class WriteRunner {
     }
   }
 
-  /**
-   * Deferred foreign keys are checked here. If the check fails, the transaction stays open.
-   * @param mayChangeSchema false on the main thread, whose statements are approved for one schema version
-   */
-  commit({ idempotencyKey: key, keyTable }: CommitJob, mayChangeSchema: boolean): void {
+  /** Deferred foreign keys are checked here. If the check fails, the transaction stays open. */
+  commit({ idempotencyKey: key, keyTable }: CommitJob): void {
     const commitAfter = (prepare: () => void): void => {
       // With a deadline, counting a large key table on the main thread hands the commit to an executor.
       this.#session.withDeadline(this.#clock.nowMs() + LIMITS.statementMsMax, prepare);
@@ -227,9 +224,6 @@ export class WriteRunner {
       );
       this.#statements.quotedReferences.finish();
       if (key === undefined || this.#statements.isReadOnly) return commitAfter(() => this.#quota.checkData());
-      if (!mayChangeSchema && !this.#keys.hasTable(keyTable)) {
-        throw new Error("An executor must create the key table");
-      }
       this.#keys.commitOnce(
         key,
         (hash, response) => commitAfter(() => this.#quota.addKey(key, hash, response, keyTable)),

@@ -193,7 +193,7 @@ export class WriterSession {
     this.#limits = limits;
     this.#walBytesMax = limits.walBytesMax;
     this.#stopsAtPages = stopsAtPages === true;
-    const keys = new IdempotencyStore(session, clock);
+    const keys = new IdempotencyStore(session, clock, this.#stopsAtPages);
     const procedures = new Procedures(session, options);
     this.#statements = new StatementRunner(session, files, limits, clock, formats, procedures);
     this.#runner = new WriteRunner(session, this.#statements, files.wal, keys, limits, clock);
@@ -463,7 +463,7 @@ export class WriterSession {
    */
   commitTransaction(batchNumber: BatchNumber, job: CommitJob = {}): Changes {
     this.#files.wal.exceeded = undefined;
-    this.#session.guard(() => this.#runner.commit(job, !this.#stopsAtPages));
+    this.#session.guard(() => this.#runner.commit(job));
     this.#noteCommit();
     this.#foreignVersion = undefined;
     return this.#takeChanges(batchNumber);

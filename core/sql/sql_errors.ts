@@ -1,6 +1,7 @@
 import { type ErrorDetails, NodeError } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { ResultCode, SqliteError } from "./engine.ts";
+import { withSchemaAdvice } from "./everyday/schema_calls.ts";
 import { isLoweredByBudget } from "./session_limits.ts";
 
 /** https://sqlite.org/rescode.html#corrupt_index */
@@ -52,7 +53,7 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
       if (error.resultCode === CORRUPT_INDEX) return indexOutdated(error, details);
       return new NodeError(
         "sql_error",
-        `Cannot run the statement: ${error.message.replace(VECTOR_INDEX_ERROR, "$1")}`,
+        `Cannot run the statement: ${withSchemaAdvice(error.message.replace(VECTOR_INDEX_ERROR, "$1"))}`,
         details,
       );
   }

@@ -43,7 +43,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/client/":
     "net/common/ core/sql/procedures/built_in/ core/sql/rebuilds/evidence/ type:core/sql/values.ts",
   "net/client/native/":
-    "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
+    "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/everyday/ core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
   "net/console/": "net/common/ net/client/",
   "net/options/": "net/common/ net/server/*.ts",
   "net/cli/":

@@ -24,11 +24,12 @@ export function numeric(classes: Values): Values {
 const SCALARS = byWords<Result>({
   "random changes total_changes last_insert_rowid": () => INTEGER,
   "typeof hex quote char concat current_date current_time current_timestamp sqlite_version": () => TEXT,
-  "json_array json_object json_quote": () => TEXT,
+  "json_array json_object json_quote uuid uuid7": () => TEXT,
   "randomblob zeroblob": () => BLOB,
   "bm25 pi": () => REAL,
   "length octet_length instr like glob regexp json_valid": (args) => INTEGER | nullIn(args),
-  "lower upper trim ltrim rtrim replace json": (args) => TEXT | nullIn(args),
+  "lower upper trim ltrim rtrim replace json at_time_zone": (args) => TEXT | nullIn(args),
+  "text_casefold": (_, first) => first & (NULL | TEXT | BLOB) | (first & NUMBER && NUMBER),
   "concat_ws": (_, first) => TEXT | first & NULL,
   "round": (args) => REAL | nullIn(args),
   // Part of an empty blob is NULL.

@@ -1,4 +1,11 @@
 import type { AddedFunction, AddedFunctions } from "../../../core/sql/engine.ts";
+import { everydayFunction } from "../../../core/sql/everyday/everyday_functions.ts";
+import {
+  MENTIONING_DEFINITIONS,
+  rejectAlteration,
+  rejectStoredCall,
+  withSchemaAdvice,
+} from "../../../core/sql/everyday/schema_calls.ts";
 import { FIND_KEYS } from "../../../core/sql/vectors/correlated_search.ts";
 import { IndexSearches } from "../../../core/sql/vectors/index_searches.ts";
 import { REPORT_NAME, REPORT_REJECTION } from "../../../core/sql/vectors/vector_check.ts";
@@ -20,6 +27,7 @@ const PURE = { deterministic: true, useBigIntArguments: true };
 /** Gives a `node:sqlite` connection the SQL functions and vector indexes that a node has. */
 export class NativeAdditions {
   readonly #db: Sqlite;
+  readonly #addedNames = new Set<string>();
   /** The error of the added function that made the current statement fail. */
   #failure: unknown;
 
@@ -43,7 +51,9 @@ export class NativeAdditions {
    * index, `work` is called again with a translation.
    */
   run<T>(sql: string, work: (sql: string) => T): T {
-    const rejection = keywordOf(sql) === "ALTER" ? rejectStoredVectorCall(sql) : undefined;
+    const rejection = keywordOf(sql) === "ALTER"
+      ? rejectStoredVectorCall(sql) ?? rejectAlteration(sql)
+      : undefined;
     if (rejection !== undefined) throw new Error(rejection);
     try {
       return this.#attempt(sql, work);
@@ -57,8 +67,28 @@ export class NativeAdditions {
     try {
       return work(sql);
     } catch (error) {
-      throw this.#failure ?? error;
+      if (this.#failure !== undefined || !(error instanceof Error)) throw this.#failure ?? error;
+      if (this.#addMissing(error)) return this.#attempt(sql, work);
+      throw Object.assign(error, { message: withSchemaAdvice(error.message) });
     }
+  }
+
+  /** Adds a function on first use, as a node does. Otherwise, SQLite could not open a schema that calls its name. */
+  #addMissing({ message }: Error): boolean {
+    const name = /^no such function: (\w+)$/.exec(message)?.[1]?.toLowerCase() ?? "";
+    const added = everydayFunction(name, {
+      wallMs: Date.now,
+      randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
+    });
+    if (added === undefined || this.#addedNames.has(name)) return false;
+    const rejection = rejectStoredCall(
+      name,
+      rowsOf(this.#db, MENTIONING_DEFINITIONS, [name]).map(([sql]) => String(sql)),
+    );
+    if (rejection !== undefined) throw new Error(rejection);
+    this.#addedNames.add(name);
+    this.#addFunction(name, added);
+    return true;
   }
 
   /**

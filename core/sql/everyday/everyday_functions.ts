@@ -1,0 +1,77 @@
+/** Functions that applications expect, and that SQLite lacks. Nodes and `local()` add each one on first use. */
+import type { AddedFunction } from "../engine.ts";
+import type { SqlValue } from "../values.ts";
+import { atTimeZone } from "./at_time_zone.ts";
+
+export interface FunctionInputs {
+  wallMs(): number;
+  randomBytes(count: number): Uint8Array;
+}
+
+interface EverydayFunction extends Pick<AddedFunction, "isDeterministic" | "argumentCount"> {
+  run(values: readonly SqlValue[], inputs: FunctionInputs): SqlValue;
+  /** What to do instead of calling the function in a schema. */
+  readonly alternative: string;
+}
+
+const UUID = {
+  isDeterministic: false,
+  argumentCount: 0,
+  alternative: "call it in the INSERT, or build the default from hex(randomblob(16))",
+};
+const UNARY = {
+  isDeterministic: true,
+  argumentCount: 1,
+  alternative: "store its result in an ordinary column, or call it in the query",
+};
+
+/** `uuid` is libSQL's name. `uuid7` and `text_casefold` are sqlean's. */
+export const EVERYDAY_FUNCTIONS: ReadonlyMap<string, EverydayFunction> = new Map<string, EverydayFunction>([
+  ["uuid", { ...UUID, run: (_, inputs) => toUuid(4, hexOf(inputs.randomBytes(16))) }],
+  ["uuid7", { ...UUID, run: (_, inputs) => toUuid(7, timeDigits(inputs) + hexOf(inputs.randomBytes(10))) }],
+  ["text_casefold", {
+    ...UNARY,
+    run: ([value = null]) => typeof value === "string" ? casefold(value) : value,
+  }],
+  ["at_time_zone", {
+    ...UNARY,
+    argumentCount: 2,
+    run: ([time = null, zone = null]) => atTimeZone(time, zone),
+  }],
+]);
+
+export function everydayFunction(name: string, inputs: FunctionInputs): AddedFunction | undefined {
+  const found = EVERYDAY_FUNCTIONS.get(name);
+  return found && { ...found, run: (values) => found.run(values, inputs) };
+}
+
+function timeDigits(inputs: FunctionInputs): string {
+  return Math.floor(inputs.wallMs()).toString(16).padStart(12, "0");
+}
+
+function hexOf(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** Sets the version and variant of RFC 9562 in 32 hexadecimal digits. */
+function toUuid(version: number, digits: string): string {
+  const variant = "89ab"[parseInt(digits[16]!, 16) % 4]!;
+  const parts = [
+    digits.slice(0, 8),
+    digits.slice(8, 12),
+    version + digits.slice(13, 16),
+    variant + digits.slice(17, 20),
+  ];
+  return `${parts.join("-")}-${digits.slice(20)}`;
+}
+
+/** Applies Unicode's simple case folding, which keeps the number of characters. */
+function casefold(text: string): string {
+  return text.replace(/[A-Z]+|\p{Changes_When_Casefolded}|\u1fbe/gu, (upper) => {
+    // Cherokee is the only script that folds to uppercase.
+    if (/\p{Script=Cherokee}/u.test(upper)) return upper.toUpperCase();
+    // Converting to uppercase first unifies variants such as the final sigma.
+    const forms = [upper.toUpperCase().toLowerCase(), upper.toLowerCase()];
+    return forms.find(({ length }) => length === upper.length) ?? upper;
+  });
+}

@@ -7,9 +7,10 @@ import { repositoryFiles } from "../tidy/repository_files.ts";
 import { childSeconds } from "./cpu_time.ts";
 import { type Job, jobsOf, selectFiles, SelectionError } from "./jobs.ts";
 import { Progress } from "./progress.ts";
+import { recordTimes } from "./recorded_times.ts";
 import { replayCommand } from "./report.ts";
 import { type JobResult, runJob, type RunOptions, stopJobs, takeChildSeconds } from "./run_job.ts";
-import { OTHER_TIERS, type Tier, TIERS } from "./tiers.ts";
+import { isPlacedByCost, OTHER_TIERS, type Tier, TIERS } from "./tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Each job needs over 1 GB of memory, and more than eight would not shorten the longest one. */
@@ -105,22 +106,30 @@ const command = new Command("deno task test")
   .option("--filter <text>", "run the tests whose names contain this text")
   .option("--times", "print the CPU time of every file, not only of the slowest")
   .option("--bundle", "start nodes from a bundle, as the CI tier does, instead of from the source")
+  .addOption(
+    new Option("--record", "measure every in-process file, and choose the first tier from the results")
+      .conflicts(["tier", "filter", "rotation", "bundle"]),
+  )
   .parse();
-const { tier, rotation, filter, times, bundle } = command.opts<
-  { tier?: Tier; rotation?: string; filter?: string; times?: true; bundle?: true }
+const { tier, rotation, filter, times, bundle, record } = command.opts<
+  { tier?: Tier; rotation?: string; filter?: string; times?: true; bundle?: true; record?: true }
 >();
 const paths = command.args.map((path) => relative(ROOT, resolve(Deno.env.get("INIT_CWD") ?? ".", path)));
 
 let files: string[];
 try {
-  files = selectFiles([...(await repositoryFiles()).keys()], paths, tier);
+  const all = [...(await repositoryFiles()).keys()];
+  if (record && paths.length > 0) {
+    throw new SelectionError("--record compares all files in one run; remove the paths");
+  }
+  files = record ? all.filter(isPlacedByCost) : selectFiles(all, paths, tier);
 } catch (error) {
   if (!(error instanceof SelectionError)) throw error;
   console.error(error.message);
   Deno.exit(2);
 }
 
-const isFirstTier = paths.length === 0 && (tier ?? "first") === "first";
+const isFirstTier = !record && paths.length === 0 && (tier ?? "first") === "first";
 if (isFirstTier) {
   console.log(`Running the first tier: ${files.length} files, in about two minutes on two cores`);
 }
@@ -138,5 +147,8 @@ const program = isBundled ? await bundledProgram(`${scratch}/program`) : undefin
 const options = { scratch, rotation, filter, program };
 const results = await runAll(jobsOf(files, WORKERS, rotation), options);
 if (times || tier !== undefined) printCpuTimes(results, times ? Infinity : SLOWEST_SHOWN);
+// A job that crashed has not measured its remaining files.
+const measured = results.flatMap(({ cpuSecondsByFile }) => [...cpuSecondsByFile]);
+if (record && measured.length === files.length) recordTimes(measured);
 if (isFirstTier) console.log(`\n${OTHER_TIERS}`);
 Deno.exit(printSummary(results, options) ? 0 : 1);

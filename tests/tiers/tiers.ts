@@ -1,4 +1,5 @@
 /** Assigns every test file to a tier. `tests/README.md` describes the tiers. */
+import { SLOW_FILES } from "./recorded_times.ts";
 
 export const TIERS = ["first", "ci", "full"] as const;
 export type Tier = typeof TIERS[number];
@@ -18,7 +19,8 @@ export interface Placement {
   readonly runs: "together" | "alone" | "sharing" | "background";
 }
 
-const FIRST: Placement = { tier: "first", runs: "together" };
+/** These files are in the first tier unless they were measured as slow. */
+const BY_COST: Placement = { tier: "first", runs: "together" };
 const CI: Placement = { tier: "ci", runs: "alone" };
 const CI_SHARING: Placement = { tier: "ci", runs: "sharing" };
 const CI_TOGETHER: Placement = { tier: "ci", runs: "together" };
@@ -28,6 +30,8 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^(core|tests\/explore|tests\/sim)\/.*_soak\.ts$/, { tier: "ci", runs: "background" }],
   [/^(bench|tests\/(build|cluster|grpsqlite))\/.*_soak\.ts$/, CI],
   [/^tests\/cluster\/main_job_test\.ts$/, { tier: "first", runs: "alone" }],
+  // Almost any change can break the repository's rules or outdate the generated reference.
+  [/^tests\/(tidy\/.*|tiers\/.*|docs\/reference)_test\.ts$/, { tier: "first", runs: "together" }],
   [/^tests\/build\/(drizzle_1|typed_queries)_test\.ts$/, CI_SHARING],
   [/^tests\/cluster\/(export_load|jobs_command|tables)_test\.ts$/, CI_SHARING],
   [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],
@@ -42,47 +46,9 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(dump_database|program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
-  // The tests in these in-process files take seconds each. Shrink a slow file with `sized()` instead of adding it here.
-  [
-    /^core\/node\/(.*\/)?(cached_pages|change_feed_mirror|inline_handover|rollbacks_random|spilled_readers)_test\.ts$/,
-    CI_TOGETHER,
-  ],
-  [
-    /^(core\/sql\/workload|tests\/(explore\/core_copy|mysql\/alter|sim\/clone))_test\.ts$/,
-    CI_TOGETHER,
-  ],
-  [/^(tests\/(scripts\/commands|mysql\/scan)|core\/node\/overload)_test\.ts$/, CI_TOGETHER],
-  [/^net\/(server\/access\/tenant_(faults|fleet)|client\/fleet\/.*)_test\.ts$/, CI_TOGETHER],
-  [/^core\/.*\/fleet\/(copies|move_faults|roster_changes|startup_check)_test\.ts$/, CI_TOGETHER],
-  [/^core\/(group\/patches\/patches|sql\/parsed_schemas)_test\.ts$/, CI_TOGETHER],
-  [/^core\/sql\/vectors\/filtered_candidates_test\.ts$/, CI_TOGETHER],
-  [/^net\/((client\/orm|cli\/types)\/.*|protocols\/hrana\/(fleet|lost)_streams)_test\.ts$/, CI_TOGETHER],
-  [
-    /^core\/node\/(corruption|full_disk|keyed_changes|many_databases|past|roles|vector_search)_test\.ts$/,
-    CI_TOGETHER,
-  ],
-  [
-    /^core\/node\/(large_transaction|view_lending\/borrowed_views|replicas\/embedded_replicas)_test\.ts$/,
-    CI_TOGETHER,
-  ],
-  [
-    /^core\/group\/.*\/(branch_copies|module_code|range_change|retention|timer_runner)_test\.ts$/,
-    CI_TOGETHER,
-  ],
-  [/^core\/sql\/(.*\/)?(instance_pool|random_tables|soundness|vector_copies)_test\.ts$/, CI_TOGETHER],
-  [/^core\/(archive\/.*\/(archiver|daily_check)|host\/executor\/executor_process)_test\.ts$/, CI_TOGETHER],
-  [/^net\/client\/(jobs\/pattern_source|procedures\/procedure_types)_test\.ts$/, CI_TOGETHER],
-  [
-    /^net\/(cli\/(cluster\/cluster|fleet\/repair|process)|protocols\/hrana\/native_clients)_test\.ts$/,
-    CI_TOGETHER,
-  ],
-  [/^tests\/mysql\/(large_result|locking|settings|side_effects|wait)_test\.ts$/, CI_TOGETHER],
-  [/^tests\/(contracts\/database_contract|scripts\/differential)_test\.ts$/, CI_TOGETHER],
-  [/^core\/node\/(rollbacks|changes\/(feed_consumers|held_feed))_test\.ts$/, CI_TOGETHER],
-  [/^core\/group\/(branches\/(branch_maker|templates)|fleet\/roll_call)_test\.ts$/, CI_TOGETHER],
-  [/^(core|net)\/.*_test\.ts$/, FIRST],
-  [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, FIRST],
-  [/^tests\/(guards|releases|scripts|sim|support|tidy|tiers)\/.*_test\.ts$/, FIRST],
+  [/^(core|net)\/.*_test\.ts$/, BY_COST],
+  [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, BY_COST],
+  [/^tests\/(guards|releases|scripts|sim|support)\/.*_test\.ts$/, BY_COST],
 ];
 
 /** These files run a second time, with two serving processes per node. A rotating run selects two of them. */
@@ -102,5 +68,15 @@ export function isTestFile(path: string): boolean {
 
 /** Returns undefined if the file belongs to no tier. */
 export function placementOf(path: string): Placement | undefined {
+  const placement = ruleFor(path);
+  return placement === BY_COST && SLOW_FILES.has(path) ? CI_TOGETHER : placement;
+}
+
+/** Whether the file's CPU time decides its tier. */
+export function isPlacedByCost(path: string): boolean {
+  return ruleFor(path) === BY_COST;
+}
+
+function ruleFor(path: string): Placement | undefined {
   return PLACEMENTS.find(([pattern]) => pattern.test(path))?.[1];
 }

@@ -3,8 +3,9 @@ import { reachableFrom } from "../tidy/import_graph.ts";
 import { repositoryFiles } from "../tidy/repository_files.ts";
 import { secondsByFile } from "./cpu_time.ts";
 import { jobsOf, selectFiles } from "./jobs.ts";
+import { slowFiles } from "./recorded_times.ts";
 import { parseReport, replayCommand } from "./report.ts";
-import { isTestFile, SERVING_FILES } from "./tiers.ts";
+import { isPlacedByCost, isTestFile, SERVING_FILES } from "./tiers.ts";
 
 const files = await repositoryFiles();
 const all = [...files.keys()];
@@ -41,11 +42,28 @@ Deno.test("selectFiles() selects a directory's tests, and a soak only by its nam
 Deno.test("the first tier needs no program that CI installs", () => {
   const needsProgram = (tests: string[]) =>
     reachableFrom(tests, files).has("tests/support/installed_program.ts");
-  const first = selectFiles(all, [], "first");
+  const first = [...selectFiles(all, [], "first"), ...all.filter(isPlacedByCost)];
   // Following each file's imports separately takes seconds, so it is done only to name the culprit.
   const needy = needsProgram(first) ? first.filter((file) => needsProgram([file])) : [];
   ok(files.has("tests/support/installed_program.ts"));
   deepStrictEqual(needy, []);
+});
+
+Deno.test("the first tier tests three real nodes, every core promise and every protocol", () => {
+  const first = selectFiles(all, [], "first");
+  ok(first.includes("tests/cluster/main_job_test.ts"));
+  const sources = first.filter((file) => file.startsWith("core/")).map((file) => files.get(file)).join();
+  const promises = files.get("core/README.md")!.match(/promise \d+/g)!;
+  deepStrictEqual(promises.filter((promise) => !sources.includes(promise)), []);
+  const protocols = new Set(all.flatMap((file) => /^net\/protocols\/\w+\//.exec(file)?.[0] ?? []));
+  deepStrictEqual([...protocols].filter((path) => !first.some((file) => file.startsWith(path))), []);
+});
+
+Deno.test("slowFiles() selects the same files on a faster machine", () => {
+  for (const speed of [1, 4]) {
+    const seconds = { large: 24 / speed, small: 1 / speed, medium: 3 / speed, next: 4 / speed };
+    deepStrictEqual([...slowFiles(seconds, 1 / 8)], ["next", "large"]);
+  }
 });
 
 Deno.test("a failed step is reported once, with a command that replays its test", () => {

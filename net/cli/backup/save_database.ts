@@ -1,4 +1,5 @@
 /** Saves one database to a file or to standard output, for `backup` and the shell's `.backup`. */
+import { dirname } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type BackupOptions, type Database, isWalraftError } from "../../client/mod.ts";
 import { standardStreamOf } from "../../common/special_files.ts";
@@ -120,10 +121,21 @@ async function writeFile(chunks: AsyncIterable<Uint8Array>, path: string): Promi
     const replaced = await Deno.stat(path).catch(() => undefined);
     if (typeof replaced?.mode === "number") await Deno.chmod(partial, replaced.mode & 0o666);
     await Deno.rename(partial, path);
+    await syncDirectory(dirname(path));
     return bytes;
   } catch (error) {
     await Deno.remove(partial).catch(() => {});
     throw error;
+  }
+}
+
+/** Makes a rename durable. Some file systems cannot sync a directory, and a write-only one cannot be opened. */
+async function syncDirectory(path: string): Promise<void> {
+  try {
+    using directory = await Deno.open(path);
+    await directory.sync();
+  } catch (error) {
+    if (/^(?:EIO|ENOSPC|EDQUOT)$/.test(Object(error).code)) throw error;
   }
 }
 

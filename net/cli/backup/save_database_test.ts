@@ -74,3 +74,19 @@ Deno.test("writeChunks() continues after a partial write", async () => {
   strictEqual(await writeChunks({ write } as Deno.FsFile, chunks), 4);
   deepStrictEqual(written, [1, 2, 3, 4]);
 });
+
+Deno.test("a save fails if its directory cannot be synced, unless the file system never does that", async () => {
+  using scene = start();
+  const { prototype } = Deno.FsFile;
+  scene.adopt(prototype.sync, (sync) => prototype.sync = sync);
+  let code = "EIO";
+  prototype.sync = function () {
+    return this.statSync().isDirectory
+      ? Promise.reject(Object.assign(new Error(code), { code }))
+      : Promise.resolve();
+  };
+  await rejects(save(scene.path), /EIO/);
+  code = "EINVAL";
+  await save(scene.path);
+  deepStrictEqual(scene.contents(), ["new"]);
+});

@@ -203,7 +203,8 @@ export class Database {
 
   /**
    * Reads a result of any size from one snapshot: `for await (const row of db.stream(query))`. `timeoutMs` limits
-   * each wait for rows, not the loop. If the stream is cut after its first row, the loop throws.
+   * the time to compute each 256 KiB of rows, not the loop.
+   * If the stream is cut after its first row, the loop throws.
    */
   stream<Row extends object = SqlRow, const Given = never, Format extends string = string>(
     text: TextWith<Row, Given>,

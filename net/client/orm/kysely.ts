@@ -229,10 +229,10 @@ function isRead(sql: string): boolean {
     : /^(?:SELECT|VALUES|EXPLAIN|PRAGMA)$/.test(keyword);
 }
 
-/** Whether an ordinary query may succeed: a node is too old for streams, or the database does not exist yet. */
+/** Whether an ordinary query may succeed: a node is too old or cannot spool, or the database does not exist yet. */
 function needsPlainQuery(error: unknown): boolean {
   return isWalraftError(error) &&
-    /^(?:not_found|method_not_allowed|statement_refused|read_only|database_not_found)$/.test(error.code);
+    !/^(?:sql_error|cancelled|timeout|statement_timeout|network_error)$/.test(error.code);
 }
 
 function isCertainlyRead(sql: string): boolean {

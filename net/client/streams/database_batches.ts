@@ -2,6 +2,8 @@
 import { downloadStream, joinedText } from "../calls/bounded_body.ts";
 import type { CallTrace } from "../calls/call_trace.ts";
 import { streamLost } from "../calls/event_reader.ts";
+import { pauseMs } from "../calls/retry.ts";
+import { NEVER_ABORTED } from "../calls/signals.ts";
 import { type QueryTarget, toQueryCall } from "../query_calls.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 import type { QueryOptions, SqlStatement } from "../values/row_types.ts";
@@ -51,9 +53,10 @@ export async function* databaseBatches<Row extends object>(
       if (result.index === undefined) throw streamLost("it ended before its last row; run the query again");
       return runner.sawIndex(result.index);
     } catch (error) {
-      if (!mayRerun || !(isWalraftError(error, "network_error") || isWalraftError(error, "stopping"))) {
+      if (!mayRerun || options.signal?.aborted || !isWalraftError(error) || error.retry !== "safe") {
         throw error;
       }
+      await runner.runtime.sleep(pauseMs(runs, runner.runtime.random()), options.signal ?? NEVER_ABORTED);
     }
   }
 }

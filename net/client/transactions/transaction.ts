@@ -132,10 +132,11 @@ export class Transaction {
       stream_rows: true,
     }));
     return rowStream(settings, statement, signal, (trace) => {
-      const call = { trace, signal, deadlineMs: runtime.nowMs() + (timeoutMs ?? Infinity) };
+      const deadline = (): number => runtime.nowMs() + (timeoutMs ?? Infinity);
+      const call = { trace, signal, deadlineMs: deadline() };
       return transactionBatches<RowAs<Format, Row>>({
         open: async () => (await this.#inTurn(() => this.#stream.run(encoded, call)))[0]!,
-        send: (request) => this.#inTurn(() => this.#stream.send!(request)),
+        send: (request) => this.#inTurn(() => this.#stream.send!(request, deadline())),
         runtime,
       }, options);
     });

@@ -100,3 +100,29 @@ Deno.test("foreignKeys applies to one batch of a transaction", () =>
     });
     deepStrictEqual([await count(db), await count(db, "child")], [1, 2]);
   }));
+
+Deno.test("an option that is null is ignored", () =>
+  withCluster(async ({ db }) => {
+    const options = {
+      signal: null,
+      timeoutMs: null,
+      guard: null,
+      integers: null,
+      foreignKeys: null,
+    } as never;
+    const rows = await db.transaction(async (tx) => {
+      await tx.execute(INSERT, [], options);
+      await tx.batch([INSERT], options);
+      return await Array.fromAsync(tx.stream("SELECT id FROM t", [], options));
+    }, options);
+    deepStrictEqual([rows, await count(db)], [[{ id: 1 }, { id: 2 }], 2]);
+  }));
+
+Deno.test("a statement's own timeout releases the write lock", () =>
+  withCluster(async ({ db }) => {
+    const tx = await db.begin();
+    await tx.execute(INSERT);
+    await rejects(tx.execute(INSERT, [], { timeoutMs: 0 }), { code: "timeout" });
+    await db.execute(INSERT, [], { timeoutMs: 1_000 });
+    await rejects(tx.commit(), { code: "timeout" });
+  }));

@@ -63,7 +63,7 @@ export class TransactionStream {
 
   constructor(options: StreamOptions) {
     this.#options = options;
-    this.#aborted = options.signal && this.#watch(options.signal);
+    this.#aborted = options.signal ? this.#watch(options.signal) : undefined;
     this.#aborted?.catch(() => {});
   }
 
@@ -132,8 +132,8 @@ export class TransactionStream {
   }
 
   /** Sends a request that runs no statement, and returns its result. Any failure ends the transaction. */
-  send(request: Json): Promise<unknown> {
-    return this.#send(request, false, { trace: new CallTrace() });
+  send(request: Json, deadlineMs: number): Promise<unknown> {
+    return this.#send(request, false, { trace: new CallTrace(), deadlineMs });
   }
 
   /** Abandons a stream whose first request met a move, so that the next request goes to the new cluster. */
@@ -218,6 +218,7 @@ export class TransactionStream {
     const { trace, deadlineMs: ownDeadlineMs = Infinity } = call;
     if (this.#failure !== undefined) throw this.#failure;
     const { signal, release } = eitherSignal(this.#options.signal, call.signal);
+    let isOwnLimit = false;
     this.#isSending = true;
     try {
       const remainingMs = deadlineMs - runner.runtime.nowMs();
@@ -237,7 +238,7 @@ export class TransactionStream {
       const isBatonRejected = (thrown as WalraftError).details.field === "baton";
       const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
       // A rerun would ignore the limit that the application set for this call.
-      const isOwnLimit = call.signal?.aborted || (error.code === "timeout" && ownDeadlineMs < deadlineMs);
+      isOwnLimit = call.signal?.aborted || (error.code === "timeout" && ownDeadlineMs < deadlineMs);
       if (isOwnLimit) throw this.#end(error, false);
       const isUndone = !isLast || !error.mayHaveCommitted;
       throw this.#end(
@@ -247,7 +248,7 @@ export class TransactionStream {
     } finally {
       this.#isSending = false;
       release();
-      if (!isLast && this.#failure !== undefined && signal?.aborted) void this.rollback();
+      if (!isLast && this.#failure !== undefined && (isOwnLimit || signal?.aborted)) void this.rollback();
     }
   }
 

@@ -64,7 +64,9 @@ Deno.test("an upsert or REPLACE may change a row that was copied and not deleted
   const remove = "DELETE FROM n WHERE id = 3";
   const cases: [expected: unknown, ...script: string[]][] = [
     [20, NEW, COPY, upsert("n", 1), upsert("n", 1), upsert("n", 99)],
-    [20, unique, COPY.replace("INSERT", "REPLACE"), "REPLACE INTO n VALUES (1, 'root')"],
+    [20, NEW, COPY.replace("INSERT", "REPLACE"), "REPLACE INTO n VALUES (1, 'root')"],
+    [20, unique, COPY, "REPLACE INTO n VALUES (1, 'root')"],
+    [20, NEW, COPY, upsert("n", 1), "INSERT INTO n VALUES (99, 'new')"],
     [19, NEW, FILTER, "REPLACE INTO n SELECT 1, 'root'"],
     [19, unique, FILTER, upsert("n", 1)],
     [19, NEW, COPY, remove, upsert("n", 1)],
@@ -84,6 +86,20 @@ Deno.test("an upsert or REPLACE may change a row that was copied and not deleted
   ];
   for (const [expected, ...script] of cases) equal(await books(...script, ...SWAP), expected, String(script));
   equal(await books(NEW, FILTER, ...SWAP, upsert("author", 1)), 19);
+});
+
+Deno.test("a new row never inherits a key that the copy lost without a DELETE", async () => {
+  const { books } = await open(["UPDATE author SET name = 'n1' WHERE id = 3"]);
+  const unique = NEW.replace("name", "name UNIQUE");
+  const insert = "INSERT INTO n VALUES (1, 'root')";
+  const scripts = [
+    [unique, COPY.replace("INSERT", "REPLACE"), insert],
+    [unique, COPY.replace("INSERT", "REPLACE"), upsert("n", 1)],
+    [unique, `${COPY} WHERE true ON CONFLICT (name) DO UPDATE SET name = name`, upsert("n", 3)],
+    [unique.replace("UNIQUE", "UNIQUE ON CONFLICT REPLACE"), COPY, insert],
+    [unique.replace("UNIQUE", "UNIQUE ON CONFLICT REPLACE"), COPY, upsert("n", 1)],
+  ];
+  for (const script of scripts) equal(await books(...script, ...SWAP), "rejected", String(script));
 });
 
 Deno.test("a filtered rebuild may read the referring tables that its actions do not change", async () => {

@@ -81,12 +81,14 @@ export class Lineage {
     const origin = this.#originOf(table);
     const isCopy = (insert: Insert): boolean => isRelated(insert, new Set([from]));
     const lost = origin.deletedRows + rowsOf(origin, (each) => each.kind === "inherited" && !isCopy(each));
-    if (lost === 0 && rowsOf(origin, (each) => each.kind !== "inherited" && isCopy(each)) === rowCount) {
-      return rowCount;
+    const inserted = rowsOf(origin, (each) => each.kind === "insert" && isCopy(each));
+    if (!catalog.hasUniqueKey(table)) {
+      const written = rowsOf(origin, (each) => each.kind !== "inherited" && isCopy(each));
+      return lost === 0 && written === rowCount ? rowCount : inserted - lost;
     }
-    // Through another unique key, REPLACE can delete a copied row and insert a key that was left out.
-    if (rowsOf(origin, ({ kind }) => kind === "replace") > 0 && catalog.hasUniqueKey(table)) return 0;
-    return rowsOf(origin, (each) => each.kind === "insert" && isCopy(each)) - lost;
+    // Through another unique key, a copy can merge rows, and REPLACE can insert a key that was left out.
+    const mayRefill = inserted - lost !== rowCount && rowsOf(origin, ({ kind }) => kind === "replace") > 0;
+    return mayRefill || catalog.replacesOnConflict(table) ? 0 : inserted - lost;
   }
 
   afterLiteralRows(table: TableKey, rows: number, sql = ""): Lineage {

@@ -94,6 +94,13 @@ export class TableCatalog {
     return this.query(UNIQUE_KEYS, [nameOf(table)]).length > 0;
   }
 
+  /** The words may be elsewhere in the definition, which can only make a rebuild fail. */
+  replacesOnConflict(table: TableKey): boolean {
+    const sql =
+      "SELECT '' FROM main.sqlite_schema WHERE name = ? COLLATE NOCASE AND sql LIKE '%CONFLICT%REPLACE%'";
+    return this.query(sql, [nameOf(table)]).length > 0;
+  }
+
   /** Returns the tables that supply a table's rowids, or else its primary key and its referenced columns. */
   keySourcesOf(table: TableKey, { rowids, keys }: ProgramFlow): ReadonlySet<TableKey> {
     const own = rowids.get(table) ?? new Set();

@@ -94,8 +94,6 @@ export interface Spooling {
   /** Maximum time to produce one part of the result. */
   readonly stallMs: Milliseconds;
   readonly totalMs: Milliseconds;
-  /** Maximum time between reads of the parts. The default, and the value on an older node, is `spoolIdleMsMax`. */
-  readonly idleMs?: Milliseconds;
 }
 
 /** Reading this part returns no bytes, and only keeps a result from expiring. Release 0.8 rejects it harmlessly. */

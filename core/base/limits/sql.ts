@@ -38,10 +38,7 @@ export const SQL_LIMITS = {
   spoolRenewalFactor: 8,
   /** Maximum total time of a spooled query with the default timeout, or of spooling a backup, because it occupies an executor. */
   spoolMsMax: 3_600_000,
-  /**
-   * Time after which a node deletes a spooled result that is not being read, for example because the client's node failed.
-   * A longer `net_write_timeout` extends it.
-   */
+  /** Time after which a node deletes a spooled result that is not being read, for example because the client's node failed. */
   spoolIdleMsMax: 120_000,
   /** Maximum time that a row stream waits for its client. A slow one seems paused until it has read megabytes of socket buffers. */
   rowStreamPauseMsMax: 86_400_000,

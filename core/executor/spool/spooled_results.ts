@@ -33,7 +33,6 @@ interface Spool {
   /** Undefined until the first part arrives. */
   file: SpoolFile | undefined;
   nextPart: number;
-  readonly idleMs: Milliseconds;
   /** When the result was last used, or Infinity while its query or a read is running. */
   usedMs: Milliseconds;
 }
@@ -59,7 +58,7 @@ export class SpooledResults {
   async run(
     view: View,
     query: SpooledQuery,
-    { stallMs, totalMs, idleMs = LIMITS.spoolIdleMsMax }: Spooling,
+    { stallMs, totalMs }: Spooling,
     onProgress: () => void = () => {},
   ): Promise<EncodedFields> {
     const { clock, nodeId, read } = this.#deps;
@@ -67,15 +66,7 @@ export class SpooledResults {
     const { signal, tokenId } = query;
     this.#requireCapacity(tokenId);
     const id = ++this.#lastId;
-    const spool: Spool = {
-      database,
-      tokenId,
-      onProgress,
-      file: undefined,
-      nextPart: 0,
-      idleMs,
-      usedMs: Infinity,
-    };
+    const spool: Spool = { database, tokenId, onProgress, file: undefined, nextPart: 0, usedMs: Infinity };
     this.#spools.set(id, spool);
     const stop = new Abort();
     const abort = (): void => stop.abort();
@@ -193,7 +184,7 @@ export class SpooledResults {
     return new NodeError(
       "timeout",
       `Cannot return the rest of the result: node ${this.#deps.nodeId} discarded it because the node stopped, or ` +
-        `because no rows were read for at least ${value} ms; run the query again`,
+        `because no rows were read for ${value} ms; run the query again`,
       { limit: { name: "spoolIdleMsMax", value } },
     );
   }
@@ -205,8 +196,8 @@ export class SpooledResults {
 
   /** Discards the results whose reader has disappeared, for example with its node. */
   tick(): void {
-    for (const [id, { usedMs, idleMs }] of this.#spools) {
-      if (this.#deps.clock.nowMs() - usedMs > idleMs) this.close(id);
+    for (const [id, { usedMs }] of this.#spools) {
+      if (this.#deps.clock.nowMs() - usedMs > LIMITS.spoolIdleMsMax) this.close(id);
     }
   }
 

@@ -294,11 +294,11 @@ export class Commands {
     const status = this.#status | (isLast ? 0 : Status.moreResults);
     if (!("bytes" in result)) return reply.done(status, result);
     if (result.spooled !== undefined) {
-      const { node, memory: { responses } } = this.#deps;
+      const { node, clock, memory: { responses } } = this.#deps;
       const requireEncoding = (isAscii: () => boolean): void =>
         requireSameEncoding(this.#session.facts, isAscii);
       const onPart = (): void => this.#session.transactions.noteSpooledPart(result.database);
-      const deps = { node, responses, signal, reply, status, isPrepared, requireEncoding, onPart };
+      const deps = { node, clock, responses, signal, reply, status, isPrepared, requireEncoding, onPart };
       return sendSpooledRows(result, result.spooled, deps);
     }
     if (result.isOfCall !== true || !this.#may(Capability.multiResults)) return reply.rows(result, status);

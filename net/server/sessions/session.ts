@@ -77,8 +77,6 @@ export interface SessionOptions {
   readonly rebuildsTables?: boolean;
   /** Whether a transaction's snapshot starts only when a statement reads rows. See `RunOptions.readsRows`. */
   readonly defersSnapshot?: boolean;
-  /** Returns how long the client may take to accept more of a response, if it can choose that. */
-  readonly writeTimeoutMs?: () => Milliseconds;
 }
 
 /** The options of one statement. */
@@ -192,10 +190,7 @@ export class Session {
     if (isSpooled !== true) return undefined;
     const stallMs = queryTimeoutMs ?? this.timeout.ms;
     const isChosen = queryTimeoutMs !== undefined || !this.timeout.isDefault;
-    const spooling = { stallMs, totalMs: isChosen ? stallMs : LIMITS.spoolMsMax };
-    // Sending one part can take two writes.
-    const idleMs = 2 * (this.#options.writeTimeoutMs?.() ?? 0);
-    return idleMs > LIMITS.spoolIdleMsMax ? { ...spooling, idleMs } : spooling;
+    return { stallMs, totalMs: isChosen ? stallMs : LIMITS.spoolMsMax };
   }
 
   /** Whether a query that just failed with this error may succeed with `RunOptions.isSpooled`. */

@@ -9,8 +9,8 @@ export interface SpooledPartsDeps {
   readonly node: Pick<Sql, "readSpooled" | "closeSpooled">;
   readonly responses: PendingResponses;
   readonly signal: CancelSignal;
-  /** If set, the result never expires between two parts, so the caller must limit how long its client may pause. */
-  readonly clock?: Pick<Clock, "after">;
+  /** The result never expires between two parts, so the caller must limit how long its client may pause. */
+  readonly clock: Pick<Clock, "after">;
 }
 
 /** `spooledResultsMax` bounds the memory of parts up to this size. A larger part contains a large row. */
@@ -28,11 +28,11 @@ export async function* spooledParts(
   { node, responses, signal, clock }: SpooledPartsDeps,
 ): AsyncGenerator<Uint8Array> {
   const keepAlive = (): void => {
-    stopTimer = clock?.after(KEEPALIVE_MS, keepAlive);
+    stopTimer = clock.after(KEEPALIVE_MS, keepAlive);
     // The next read reports any lasting failure.
     Promise.try(() => node.readSpooled(result, KEEPALIVE_PART)).catch(() => {});
   };
-  let stopTimer = clock?.after(KEEPALIVE_MS, keepAlive);
+  let stopTimer = clock.after(KEEPALIVE_MS, keepAlive);
   try {
     for (let part = 0; part < result.partCount; part += 1) {
       const bytes = await node.readSpooled(result, part);
@@ -46,7 +46,7 @@ export async function* spooledParts(
       yield bytes;
     }
   } finally {
-    stopTimer?.();
+    stopTimer();
     node.closeSpooled(result);
   }
 }

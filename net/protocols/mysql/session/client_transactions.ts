@@ -574,7 +574,6 @@ export class ClientTransactions {
       timeout: this.#timeout,
       temporary: this.temporaryNames.get(database),
       rebuildsTables: false,
-      writeTimeoutMs: () => this.variables.writeTimeoutMs,
       defersSnapshot: !(node instanceof DatabaseLock),
     };
     return this.#withSettings(new Session(node, database, options));

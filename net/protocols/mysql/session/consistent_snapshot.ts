@@ -108,7 +108,8 @@ export class ConsistentSnapshot {
         1020,
         "HY000",
         `Cannot read ${database} consistently: it ${change} after connection ${connectionId} of this account took a ` +
-          "read lock, which blocks no writer; dump on one connection, with mysqldump --single-transaction",
+          "read lock, which blocks no writer; dump on one connection, with mysqldump --single-transaction, " +
+          "while the account runs no other dump",
       );
     }
   }

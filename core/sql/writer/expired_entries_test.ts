@@ -40,3 +40,11 @@ Deno.test("an inline session leaves the removal of expired entries to an executo
   database.writer.limitSize();
   equal(database.inside(WRITE).changes, 1);
 });
+
+Deno.test("a removal that fails leaves the client's own error and a usable session", async () => {
+  const { pages, clock } = await open();
+  const database = await SqlDatabase.open({ pages, clock, limits: { transactionBytesMax: 3 * 4_096 } });
+  database.writer.limitSize(4_096);
+  equal(codeOf(() => database.execute("INSERT INTO t VALUES (zeroblob(5000))")), "database_full");
+  equal(database.execute("INSERT INTO t VALUES (1)").changes, 1);
+});

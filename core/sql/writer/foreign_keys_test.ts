@@ -1,7 +1,8 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
-import { codeOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
+import { codeOf, errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { KEPT, SCHEMA, STATE } from "../../../tests/support/rebuild_cases.ts";
 import { CHECK_ORPHANS, modeStatement } from "../../sql_text/foreign_keys_switch.ts";
+import { LIMITS } from "../../base/limits.ts";
 
 const DELETE = "DELETE FROM author WHERE id = 1";
 
@@ -50,5 +51,17 @@ Deno.test("a commit whose late actions fail undoes them, and reports their own e
     throws(() => database.commitTransaction(), /stop/);
     equal(database.writer.hasTransaction, raise === "FAIL");
     deepEqual(database.inside(STATE).rows, [[KEPT]]);
+  }
+});
+
+Deno.test("a rebuild or a checked batch fails if there are too many orphans to remember", async () => {
+  const database = await open();
+  const value = LIMITS.foreignKeyViolationsMax;
+  const series = `WITH RECURSIVE n (i) AS (SELECT 3 UNION ALL SELECT i + 1 FROM n LIMIT ${value + 1})`;
+  database.execute(`${series} INSERT INTO book (author) SELECT i FROM n`, [], {
+    client: { foreignKeys: false },
+  });
+  for (const first of ["PRAGMA foreign_keys = OFF", "CREATE TABLE b AS SELECT * FROM author"]) {
+    equal(errorOf(() => database.batch([first, "DROP TABLE author"])).details.limit?.value, value);
   }
 });

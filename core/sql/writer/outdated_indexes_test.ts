@@ -123,3 +123,13 @@ Deno.test("an inline session defers writes until another session has reindexed a
   assert.equal(database.runBatch(write).results.length, 1);
   assert.deepEqual(problems(database), [["ok"]]);
 });
+
+Deno.test("an inline session begins no transaction while indexes are outdated", async () => {
+  for (const schema of [SCHEMA, SCHEMA.slice(0, 1)]) {
+    const database = await SqlDatabase.open({ engine: "wa-sqlite" });
+    database.batch(schema);
+    await database.reopenWriter("sqlite-wasm", true);
+    if (schema === SCHEMA) assert.throws(() => database.inside(REMOVE), /An executor must rebuild/);
+    else assert.equal(database.inside(REMOVE).changes, 0);
+  }
+});

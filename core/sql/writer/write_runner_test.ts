@@ -163,3 +163,12 @@ Deno.test("a failed statement runs only once", async () => {
   throws(() => database.batch([sql]), /JSON/);
   equal(runs, 2);
 });
+
+Deno.test("the setting for concurrent transactions is stored only with its transaction", async () => {
+  const database = await open();
+  const on = "PRAGMA concurrent_transactions = ON";
+  throws(() => database.batch([on, INSERT, INSERT]), /UNIQUE/);
+  deepEqual(await database.rows("PRAGMA concurrent_transactions"), [[0]]);
+  database.execute(on);
+  deepEqual(await database.rows("PRAGMA concurrent_transactions"), [[1]]);
+});

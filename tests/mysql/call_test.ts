@@ -1,5 +1,6 @@
 /** Tests `CALL` through the MySQL protocol. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { ColumnType } from "../../net/protocols/mysql/packets/protocol.ts";
 import { deployment } from "../support/module_text.ts";
 import type { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
@@ -30,6 +31,9 @@ Deno.test("a procedure can be called by its dotted or underscore name, prepared 
     const prepared = await client.prepare("CALL orders_buy(?)");
     const response = await prepared('{"item":9}');
     deepStrictEqual("rows" in response && response.rows, [['{"sold":3}', null]]);
+    for (const each of [response, await client.query("CALL orders_count_all")]) {
+      strictEqual("columns" in each && each.columns[0]!.type, ColumnType.json);
+    }
     strictEqual(await client.value("SELECT ROW_COUNT()"), "-1");
   }));
 

@@ -62,7 +62,10 @@ export function needsScripts(sql: string): boolean {
 }
 
 /** Builds the result row of a CALL from a `ProcedureResponse`. */
-export const PROCEDURE_RESPONSE = "SELECT /*json|text*/ ? AS result, ? AS printed";
+export const PROCEDURE_RESPONSE = {
+  sql: "SELECT ? AS result, ? AS printed",
+  options: { columnTypes: "json|text" },
+} as const;
 
 const UTF8 = new TextDecoder();
 const TIME_LIMIT = { name: "procedure_ms", value: LIMITS.procedureMsMax };

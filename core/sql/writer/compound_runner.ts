@@ -40,7 +40,7 @@ export class CompoundRunner {
         this.#statements.procedures.call(statement, context)
       );
       return this.#session.use(
-        { sql: PROCEDURE_RESPONSE },
+        PROCEDURE_RESPONSE,
         (compiled) => this.#statements.writeResult(compiled, response, target),
       );
     });

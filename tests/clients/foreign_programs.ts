@@ -59,7 +59,9 @@ export async function installWith(base: string, ...packages: readonly string[]):
   try {
     return `${await sharedDirectory(name, (empty) => createEnvironment(base, empty, packages))}/bin/python`;
   } catch (error) {
-    if (!skipsTests(`${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`)) throw error;
+    if (!skipsTests(`${packages.join(", ")} cannot be installed here: ${String(error).slice(0, 300)}`)) {
+      throw error;
+    }
     return undefined;
   }
 }

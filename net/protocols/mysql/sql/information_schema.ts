@@ -108,9 +108,9 @@ const PARSERS =
   `key_parsers AS (SELECT name, ${PREFIX}key_note(sql) ->> 'parser' AS parser FROM main.sqlite_schema WHERE type = 'index')`;
 
 /** The declared orders of tables, and of the columns that differ from their tables. */
-const ordersText = (isAvailable: boolean): string =>
+const ORDERS =
   `declared_orders AS NOT MATERIALIZED (SELECT s.name AS of_table, c.key AS of_column, c.value AS name
-    FROM main.sqlite_schema s, json_each(${isAvailable ? `${PREFIX}declared_orders(s.sql)` : "NULL"}) c
+    FROM main.sqlite_schema s, json_each(${PREFIX}declared_orders(s.sql)) c
     WHERE s.type = 'table' AND instr(s.sql, ' order 1 '))`;
 
 /** A placeholder for the database name as a SQL literal. */
@@ -119,8 +119,9 @@ const DATABASE = "$database";
 const OF_COLUMN = "(definition, c.name)";
 const IGNORES_CASE = `${PREFIX}ignores_case${OF_COLUMN}`;
 /** The collation that gives a case-insensitive column its order: its own, or else its table's. */
-const COLUMN_ORDER = `coalesce(iif(instr(definition, ' order 1 '), (SELECT d.name FROM declared_orders d
-  WHERE d.of_table = c.of_table AND d.of_column IN (c.name, '') ORDER BY d.of_column DESC), NULL), '${COLLATION_NAMES.unicode}')`;
+const COLUMN_ORDER = `coalesce(iif(instr(definition, ' order 1 '), (SELECT value
+  FROM json_each(${PREFIX}declared_orders(definition)) WHERE key IN (c.name, '') ORDER BY key DESC), NULL),
+  '${COLLATION_NAMES.unicode}')`;
 /** Matches the triggers that implement `ON UPDATE CURRENT_TIMESTAMP`. See `definition/names.ts`. */
 const TIMESTAMP_TRIGGER = `k.type = 'trigger' AND k.name LIKE k.tbl_name || '.%'
     AND replace(k.sql, ${
@@ -130,6 +131,8 @@ const KEY_PART = `${PREFIX}key_part(definition, position - 1)`;
 const KEY_NOTE = `${PREFIX}key_note(definition)`;
 /** Matches calls to the functions that release 0.4 lacks. */
 const READS_NOTE = new RegExp(`${PREFIX}(?:\\w+_comment|key_note)\\([^)]*\\)`, "g");
+/** Matches calls to a function that release 0.7 lacks. */
+const READS_ORDERS = new RegExp(`${PREFIX}declared_orders\\([^)]*\\)`, "g");
 const HAS_NOTE = `instr(definition, '/* ${TABLE_MARKER} ')`;
 const TRIGGER_PARTS = `${PREFIX}trigger_parts(sql, name, tbl_name)`;
 /** A dump recreates triggers in the order in which they are listed. The limit keeps SQLite from dropping the sort. */
@@ -386,7 +389,7 @@ export function withSchema(text: string, facts: SchemaFacts): string {
     QUOTED_OR_TABLE,
     (found, table?: string) => table === undefined ? found : `"${table}"`,
   );
-  const queries = [PARSERS, ordersText(facts.readsOrders)];
+  const queries = [PARSERS, ORDERS];
   const materialized = materializedIn(text);
   for (const name of tablesIn(text)) {
     queries.push(
@@ -395,6 +398,7 @@ export function withSchema(text: string, facts: SchemaFacts): string {
   }
   let all = withFacts(queries.join(",\n"))
     .replace(READS_NOTE, (call) => facts.readsNotes ? call : "NULL")
+    .replace(READS_ORDERS, (call) => facts.readsOrders ? call : "NULL")
     .replace(/\bmain(?=\.sqlite_schema)|(?<=l\.schema = ')main/g, schema)
     .replaceAll(DATABASE, () => quoted(database))
     .replaceAll("$counters", hasCounters ? `SELECT name, seq FROM ${schema}.sqlite_sequence` : NO_COUNTERS);

@@ -18,4 +18,9 @@ Deno.test("a trigger stores the date or time that a string means, or fails", asy
   }
   await a.expect("INSERT INTO source (hour) VALUES ('030405')", 1292);
   await a.expect("SELECT * FROM target", "2020-01-02 00:00:00,03:04:05|NULL,NULL");
+  await a.run(
+    "CREATE TRIGGER stamp AFTER DELETE ON t FOR EACH ROW INSERT INTO target VALUES (CURTIME(), NOW())",
+    "CREATE TRIGGER fixed BEFORE INSERT ON target FOR EACH ROW SET NEW.day = '2020/01/02'",
+    "DELETE FROM t",
+  );
 });

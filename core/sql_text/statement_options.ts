@@ -119,7 +119,14 @@ export function peerOptionsIn(sql: string): StatementOptions | undefined {
 
 function definitionsAt(sql: string, at: number): StatementOptions["definitions"] {
   const list = /^\/\*tables1 ((?:[^\s/]+=\w+ )+)\*\//.exec(sql.slice(at))?.[1];
-  return list === undefined ? undefined : Array.from(new URLSearchParams(list.replaceAll(" ", "&")));
+  if (list === undefined) return undefined;
+  const entries = [...list.matchAll(/(\S+)=(\w+) /g)];
+  try {
+    return entries.map(([, table = "", digest = ""]) => [decodeURIComponent(table), digest]);
+  } catch {
+    // No node wrote this comment.
+    return undefined;
+  }
 }
 
 /**

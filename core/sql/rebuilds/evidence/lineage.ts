@@ -119,7 +119,7 @@ export class Lineage {
     const tables = new Map(this.#tables);
     for (const table of copies) {
       const origin = this.#originOf(table);
-      const inserts = new Map(origin.inserts.entries().filter(([, each]) => isRelated(each, new Set([of]))));
+      const inserts = new Map([...origin.inserts].filter(([, each]) => isRelated(each, new Set([of]))));
       tables.set(table, { ...origin, sources: new Set(origin.sources).add(of), inserts });
     }
     return new Lineage(tables, this.#unread, this.createdCount);
@@ -172,7 +172,9 @@ export class Lineage {
       const origin = lineage.#originOf(table);
       const from = Array.from(tables, (each) => lineage.#originOf(each));
       // The key tells whose row it is, even if other tables supply some of its values.
-      const keyed = tables.size > 1 ? [...tables.intersection(catalog.keySourcesOf(table, flow))] : [];
+      const keyed = tables.size > 1
+        ? [...catalog.keySourcesOf(table, flow)].filter((each) => tables.has(each))
+        : [];
       const suppliers = (keyed.length > 0 ? keyed.map((each) => lineage.#originOf(each)) : from).map(idsOf);
       // Only a copy can bring unrelated rows along. The original's own rows are what the copy is compared with.
       const inherited = from.flatMap((each) => each.sources.size > 0 ? insertsThrough(each) : []);
@@ -212,7 +214,7 @@ function isRelated({ suppliers }: Insert, ids: ReadonlySet<TableId>): boolean {
 }
 
 function rowsOf({ inserts }: Origin, counts: (insert: Insert) => boolean): number {
-  return inserts.values().filter(counts).reduce((sum, { rows }) => sum + rows, 0);
+  return [...inserts.values()].filter(counts).reduce((sum, { rows }) => sum + rows, 0);
 }
 
 function idsOf({ id, sources }: Origin): TableId[] {

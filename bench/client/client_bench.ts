@@ -141,8 +141,9 @@ async function compare(systems: ReadonlyMap<string, Measure>, load: Load): Promi
   for (const { measure } of results) await measure(load, options.warmup);
   for (let round = 0; round < Number(options.rounds); round++) {
     for (const { measure, rounds } of round % 2 === 0 ? results : results.toReversed()) {
-      // This reopens the connections that timed out during the other systems' turns.
-      await measure(load, "0");
+      // This reopens the connections that timed out during the other systems' turns. Node.js opens up to two per
+      // caller, because a connection becomes free only after its caller has continued.
+      await measure({ ...load, calls: 2 * load.calls }, "0");
       rounds.push(await measure(load, options.seconds));
     }
   }

@@ -46,6 +46,8 @@ function subscriptions(name: string, faults: readonly Fault[], pin: Pin = {}): P
     ...pin,
     async run({ db: direct, note, proxied }) {
       await direct.execute("CREATE TABLE t (x INTEGER PRIMARY KEY)");
+      // Until the feed's first read, any query can discard the history after a position.
+      await Array.fromAsync(direct.changes({ follow: false }));
       const { proxy, db } = await proxied();
       for (const [label, subscribe] of Object.entries(SUBSCRIPTIONS)) {
         const write = (n: number): Promise<unknown> =>

@@ -13,3 +13,5 @@ console.log(`Running the first tier on one core; deno task test uses all cores.\
 for (const file of selectFiles([...(await repositoryFiles()).keys()], [], "first")) {
   await import(new URL(file, ROOT).href);
 }
+// The three-node test imports wa-sqlite's JavaScript API, which would change how all other tests serialize a bigint.
+Reflect.deleteProperty(BigInt.prototype, "toJSON");

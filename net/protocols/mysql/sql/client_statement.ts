@@ -37,7 +37,7 @@ export function withTableCheck(
 
 /**
  * Returns the statement that a session runs for `text`, which is a variant of the statement's text.
- * @param options those of a query. A write gets MySQL's trigger rules and a check of its tables instead.
+ * @param options a query's options. A write gets MySQL's trigger rules and a check of its tables instead.
  */
 export function toSqlite(
   statement: ClientStatement,

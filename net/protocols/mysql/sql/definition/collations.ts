@@ -14,7 +14,7 @@ export const COLLATION_NAMES: Readonly<Record<DeclaredCollation, string>> = {
   latin1: "latin1_swedish_ci",
 };
 
-/** The names whose order of ASCII characters is that of `utf8mb4_general_ci`, or is closest to it. */
+/** The collations that sort ASCII exactly or approximately like `utf8mb4_general_ci`. */
 const SORTS_BY_CODE = new RegExp([
   "^(?:utf8|utf8mb3|utf16|utf16le|utf32|ucs2)$",
   "^(?:ascii|armscii8|big5|cp\\d+|dec8|euc\\w+|gbk?\\d*|geostd8|greek|hebrew|hp8|keybcs2|koi8.|latin\\d|mac\\w+|[su]jis|swe7|tis620)(?:$|_(?!unicode))",

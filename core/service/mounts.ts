@@ -1,0 +1,86 @@
+import type { Milliseconds, PageNumber } from "../base/ids.ts";
+
+/**
+ * The calls of `walraft mount`, which any node accepts. A call may be lost, delayed or repeated.
+ *
+ * Every call that names an owner, except `releaseMount`, fails with `mount_lost` once that owner's lease has
+ * ended.
+ */
+export interface Mounts {
+  /**
+   * Makes the caller the owner of all of the databases or of none, and marks them as externally written.
+   * @throws NodeError `database_mounted` while any of them has another owner
+   */
+  acquireMount(request: MountRequest, timeoutMs: Milliseconds): Promise<MountLease>;
+  /** If this call succeeds, no other owner starts until `leaseMs` after the call was made. */
+  renewMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
+  /** Ends the lease, so that a standby can start immediately. */
+  releaseMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
+  /**
+   * Returns the database's state and a new fence. Every commit with an earlier fence is either part of that
+   * state or will never take effect.
+   */
+  fenceMount(owner: string, database: string, timeoutMs: Milliseconds): Promise<MountedState>;
+  /** Returns consecutive pages, byte for byte as they were committed. */
+  readMount(request: MountRead, timeoutMs: Milliseconds): Promise<Uint8Array>;
+  /**
+   * Adds a part to a transaction. The last part resolves once a majority has the whole transaction. After any
+   * error, the caller must get a new fence, and start again with the first part.
+   * @returns the database's version, which changes with the last part
+   */
+  commitMount(part: MountCommitPart, timeoutMs: Milliseconds): Promise<number>;
+}
+
+export interface MountRequest {
+  /** A random string. A retry with the same key returns the same lease, unless that lease has ended. */
+  readonly key: string;
+  /** The name under which errors and `status` show the owner. */
+  readonly holder: string;
+  /** A missing database is created if `mayCreate` is set, and is otherwise an error. */
+  readonly databases: readonly { readonly name: string; readonly mayCreate: boolean }[];
+}
+
+export interface MountLease {
+  /** An ID that is never reused. */
+  readonly owner: string;
+  /** As with a renewal, no other owner starts until this long after the call was made. */
+  readonly leaseMs: Milliseconds;
+}
+
+export interface MountedState {
+  readonly fence: string;
+  /** While a lease lasts, this number changes if and only if its owner commits, whichever node leads. */
+  readonly version: number;
+  readonly pageSize: number;
+  /** 0 if the database was never written. Its first commit then chooses the page size. */
+  readonly pageCount: number;
+}
+
+export interface MountRead {
+  readonly owner: string;
+  readonly database: string;
+  /** The newest version. The call fails rather than return pages of another version. */
+  readonly version: number;
+  readonly first: PageNumber;
+  /** The pages must be within the file, and total at most `LIMITS.mountPartBytesMax`. */
+  readonly count: number;
+}
+
+export interface MountCommitPart {
+  readonly owner: string;
+  readonly database: string;
+  /** It serves any number of commits. An outdated one causes an error whose `retry` is not `never`. */
+  readonly fence: string;
+  /** The version that the transaction changes. */
+  readonly version: number;
+  readonly pageSize: number;
+  /** The database's size after the transaction. New pages that no part contains are filled with zeros. */
+  readonly pageCount: number;
+  /** Counted from 0. Each part is sent after the response to the previous one. */
+  readonly number: number;
+  readonly isLast: boolean;
+  /** They ascend through the whole transaction, and do not exceed `pageCount`. */
+  readonly pageNumbers: readonly PageNumber[];
+  /** At least one page, and at most `LIMITS.mountPartBytesMax`. The caller does not modify them afterward. */
+  readonly pages: Uint8Array;
+}

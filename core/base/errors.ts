@@ -96,6 +96,8 @@ export const ERROR_CODES = {
   database_exists: never("A database with this name already exists."),
   /** Another client has mounted the database for writing; the write had no effect. Retry after that client unmounts it. */
   database_mounted: safe("Another client has mounted the database for writing; the write had no effect."),
+  /** The mount's lease has ended, so another machine may own its databases. Stop the application and mount again. */
+  mount_lost: never("The mount's lease has ended, so another machine may own its databases."),
   /** The database is being moved to another cluster; the request had no effect. Retry shortly. */
   database_moving: safe("The database is being moved to another cluster; the request had no effect."),
   /** Another cluster of the fleet has the database; the request had no effect. Send it to a URL in `location`. */

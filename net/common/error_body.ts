@@ -39,6 +39,7 @@ export const HTTP_STATUS = {
   database_not_found: 404,
   database_exists: 409,
   database_mounted: 423,
+  mount_lost: 409,
   database_moving: 503,
   database_moved: 421,
   fleet_unavailable: 503,

@@ -65,4 +65,11 @@ export const PROTOCOL_LIMITS = {
   pagesViewIdleMsMax: 60_000,
   /** Time without a heartbeat after which a client loses its writable mount. Clients send three heartbeats in this period. */
   pagesHoldMs: 15_000,
+
+  /** Maximum size of the pages in one call of `walraft mount`. Larger transactions are sent in parts, so that they delay no other request. */
+  mountPartBytesMax: 1 * MIB,
+  /** Time without a renewal after which `walraft mount` loses its databases. It outlasts an election, and bounds the time of a takeover. */
+  mountLeaseMs: 10_000,
+  /** Maximum number of databases per `walraft mount`, all of which are checked before the lease begins. */
+  mountDatabasesMax: 64,
 } as const;

@@ -128,6 +128,7 @@ const CODES: Record<ErrorCode, number> = {
   database_not_found: FailureCode.objectNotFound,
   database_exists: FailureCode.error,
   database_mounted: FailureCode.busy,
+  mount_lost: FailureCode.error,
   database_moving: FailureCode.busy,
   database_moved: FailureCode.error,
   fleet_unavailable: FailureCode.busy,

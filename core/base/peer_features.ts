@@ -36,6 +36,10 @@ export const PEER_FEATURES = {
   text_order: { since: 11, downgrade: "MySQL sorts and ranges ignore a column's declared text order." },
   omitted_responses: { since: 11, downgrade: "A retry whose response was not stored fails as a mismatch." },
   statement_options: { since: 12, downgrade: "The node sends and receives options as SQL comments." },
+  mounts: {
+    since: 12,
+    downgrade: "The node ignores mount leases, and writes to externally written databases.",
+  },
 } as const satisfies Record<string, Row>;
 
 export type PeerFeature = keyof typeof PEER_FEATURES;

@@ -26,6 +26,14 @@ import type {
   SnapshotPagesRequest,
   SnapshotRequest,
 } from "./call_types.ts";
+import type {
+  MountCommitPart,
+  MountedState,
+  MountLease,
+  MountRead,
+  MountRequest,
+  MountStatus,
+} from "../service/mounts.ts";
 
 /**
  * The method names for a write. They share one handler. Each later name exists so that an
@@ -148,6 +156,15 @@ export interface GroupMethods extends WriteMethods {
   /** Returns null if the owner changed during the call. */
   fleet_locate: { request: { name: string }; response: Location | null };
   fleet_moved: { request: NameRange; response: string[] };
+  /** Nodes older than version 0.9 lack the mount methods and `clear_mark`. */
+  mount_acquire: { request: MountRequest; response: MountLease };
+  mount_renew: { request: { owner: string }; response: null };
+  mount_release: { request: { owner: string }; response: null };
+  mount_fence: { request: { owner: string; database: string }; response: MountedState };
+  mount_read: { request: MountRead; response: Uint8Array };
+  mount_commit: { request: MountCommitPart; response: number };
+  mount_list: { request: Record<string, never>; response: MountStatus[] };
+  clear_mark: { request: { name: string }; response: boolean };
   snapshot_begin: { request: SnapshotRequest; response: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; response: SnapshotPages };
   snapshot_end: { request: { sessionId: number }; response: null };

@@ -38,7 +38,6 @@ export function groupHandlers(group: Group): GroupHandlers {
       catalog.finishImport(request.databaseId, until(timeoutMs), request),
     import_abort: (request, timeoutMs) => catalog.abortImport(request.databaseId, until(timeoutMs)),
     ...branchHandlers(group),
-    rollback_check: (names, timeoutMs) => writes.rollbacks.check(names, until(timeoutMs)).then(() => null),
     ...freeingHandlers(group),
     members: () => Promise.resolve(admin.members()),
     add_member: async (request, timeoutMs) => ({ id: (await admin.add(request, until(timeoutMs))).id }),
@@ -81,6 +80,7 @@ export function groupHandlers(group: Group): GroupHandlers {
     page: (request) => readPage(store, pool, request),
     archive: (report) => Promise.resolve(group.archive.accept(report)),
     ...snapshotHandlers(group),
+    ...mountHandlers(group),
     ...fleetHandlers(group.fleet, { ...group.options, writes }),
   };
 }
@@ -193,13 +193,15 @@ export function requireLeadership(driver: Driver, what: string): void {
 }
 
 /** Returns the handlers for the changes that can free a database name. */
-function freeingHandlers(group: Group): Pick<GroupHandlers, "drop_database" | "rollback"> {
+function freeingHandlers(group: Group): Pick<GroupHandlers, "drop_database" | "rollback_check" | "rollback"> {
   const { firstUse, retirement, writes, options: { clock } } = group;
   return {
     drop_database(request, timeoutMs) {
       const deadlineMs = clock.nowMs() + timeoutMs;
       return firstUse.freeing(request.name, deadlineMs, () => retirement.drop(request, deadlineMs));
     },
+    rollback_check: (names, timeoutMs) =>
+      writes.rollbacks.check(names, clock.nowMs() + timeoutMs).then(() => null),
     rollback({ databaseId, ...names }, timeoutMs) {
       const deadlineMs = clock.nowMs() + timeoutMs;
       const findStaged = databaseId === undefined
@@ -222,5 +224,21 @@ function branchHandlers(
     copy_on_first_use: (request, timeoutMs) =>
       group.firstUse.create(request, group.options.clock.nowMs() + timeoutMs),
     branch_state: ({ databaseId }) => Promise.resolve(group.storage.branches.stateOf(databaseId)),
+  };
+}
+
+function mountHandlers(
+  { mounts, options: { clock } }: Group,
+): Pick<GroupHandlers, Extract<keyof GroupHandlers, `mount_${string}`> | "clear_mark"> {
+  const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
+  return {
+    mount_acquire: (request, timeoutMs) => mounts.acquire(request, until(timeoutMs)),
+    mount_renew: ({ owner }, timeoutMs) => mounts.renew(owner, until(timeoutMs)).then(() => null),
+    mount_release: ({ owner }, timeoutMs) => mounts.release(owner, until(timeoutMs)).then(() => null),
+    mount_fence: ({ owner, database }, timeoutMs) => mounts.fence(owner, database, until(timeoutMs)),
+    mount_read: (request, timeoutMs) => mounts.read(request, until(timeoutMs)),
+    mount_commit: (part, timeoutMs) => mounts.commit(part, until(timeoutMs)),
+    mount_list: () => Promise.resolve(mounts.list()),
+    clear_mark: ({ name }, timeoutMs) => mounts.clearMark(name, until(timeoutMs)),
   };
 }

@@ -92,6 +92,8 @@ import type {
 import type { SpooledResult } from "../sql/values.ts";
 import type { Period } from "../sql/statistics/rolling_tally.ts";
 import type { KeptText, StatisticsReport } from "../service/statistics.ts";
+import type { MountAdmin, Mounts } from "../service/mounts.ts";
+import { mountCalls } from "./mount_calls.ts";
 
 /**
  * Maximum time to wait for confirmation that a result is current, for calls that have no time limit of their
@@ -152,6 +154,7 @@ export class Node implements NodeService {
   readonly #consumers: FeedConsumers;
   readonly #replicas: EmbeddedReplicas;
   readonly #fleet: FleetCalls;
+  readonly #mounts: Mounts & MountAdmin;
   #stopping: Promise<void> | undefined;
 
   constructor(member: NodeRuntime) {
@@ -159,6 +162,7 @@ export class Node implements NodeService {
     this.#group = member.group;
     const { calls, past, options: { clock, random, events } } = member;
     this.#fleet = new FleetCalls(member);
+    this.#mounts = mountCalls(member);
     this.admission = new Admission(clock);
     const deps = { calls, clock, random, store: member.group.options.store };
     const keys = new RequestKeys(this, clock, events);
@@ -527,9 +531,18 @@ export class Node implements NodeService {
   }
 
   async openPageWriter(name: string, options: PageWriterOptions): Promise<PageWriter> {
+    if (this.leads()) await this.#group.mounts.loaded();
     const writer = await this.#group.writes.openPageWriter(name, options, this.#deadline(options.timeoutMs));
     return this.member.traffic.countingPages(name, writer);
   }
+
+  acquireMount: Mounts["acquireMount"] = (...given) => this.#mounts.acquireMount(...given);
+  renewMount: Mounts["renewMount"] = (...given) => this.#mounts.renewMount(...given);
+  releaseMount: Mounts["releaseMount"] = (...given) => this.#mounts.releaseMount(...given);
+  fenceMount: Mounts["fenceMount"] = (...given) => this.#mounts.fenceMount(...given);
+  readMount: Mounts["readMount"] = (...given) => this.#mounts.readMount(...given);
+  commitMount: Mounts["commitMount"] = (...given) => this.#mounts.commitMount(...given);
+  clearMark: MountAdmin["clearMark"] = (...given) => this.#mounts.clearMark(...given);
 
   listConsumers: Consumers["listConsumers"] = (...given) => this.#consumers.list(...given);
   acknowledge: Consumers["acknowledge"] = (...given) => this.#consumers.acknowledge(...given);

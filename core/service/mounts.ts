@@ -84,3 +84,16 @@ export interface MountCommitPart {
   /** At least one page, and at most `LIMITS.mountPartBytesMax`. The caller does not modify them afterward. */
   readonly pages: Uint8Array;
 }
+
+export interface MountAdmin {
+  /**
+   * Lets the server write to a database that a mount has marked as externally written.
+   * @returns whether the database was marked
+   */
+  clearMark(name: string, timeoutMs: Milliseconds): Promise<boolean>;
+}
+
+export interface MountStatus {
+  readonly database: string;
+  readonly holder: string;
+}

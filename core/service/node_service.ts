@@ -4,6 +4,7 @@ import type { Consumers } from "./consumers.ts";
 import type { Databases } from "./databases.ts";
 import type { Fleet } from "./fleet.ts";
 import type { Live } from "./live.ts";
+import type { MountAdmin, Mounts } from "./mounts.ts";
 import type { Pages } from "./pages.ts";
 import type { Replicas } from "./replicas.ts";
 import type { Sql } from "./sql.ts";
@@ -13,4 +14,4 @@ import type { Sql } from "./sql.ts";
  * should depend on that part's interface.
  */
 export interface NodeService
-  extends Sql, Live, Databases, Changes, Pages, Cluster, Consumers, Replicas, Fleet {}
+  extends Sql, Live, Databases, Changes, Pages, Cluster, Consumers, Replicas, Fleet, Mounts, MountAdmin {}

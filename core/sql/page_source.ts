@@ -1,6 +1,7 @@
 import type { LogIndex, PageNumber } from "../base/ids.ts";
 import type { DiskFile } from "../base/ports.ts";
-import { isUtf16, sqliteVersionOf } from "../pages/database_header.ts";
+import { isUtf16, schemaCookieOf, sqliteVersionOf } from "../pages/database_header.ts";
+import { isMarked } from "../pages/external_mark.ts";
 
 /**
  * Supplies database pages to a connection. Calls are synchronous and run on the connection's thread. If a
@@ -19,8 +20,8 @@ export interface PageSource {
 }
 
 /**
- * Whether the database stores text as UTF-16. The encoding never changes, and walraft creates only UTF-8
- * databases.
+ * Whether the database stores text as UTF-16. The encoding never changes once there is a schema, and walraft
+ * creates only UTF-8 databases.
  */
 export function storesUtf16(source: PageSource): boolean {
   const page = new Uint8Array(source.pageSize);
@@ -31,6 +32,17 @@ export function storesUtf16(source: PageSource): boolean {
 export function sqliteVersionIn(source: PageSource): number | undefined {
   const page = new Uint8Array(source.pageSize);
   return source.readPage(1, page) ? sqliteVersionOf(page) : undefined;
+}
+
+export function isExternallyWritten(source: PageSource): boolean {
+  const page = new Uint8Array(source.pageSize);
+  return source.readPage(1, page) && isMarked(page);
+}
+
+/** Whether the database has never had a schema, so that a mount can still choose its encoding. */
+export function lacksSchema(source: PageSource): boolean {
+  const page = new Uint8Array(source.pageSize);
+  return !source.readPage(1, page) || schemaCookieOf(page) === 0;
 }
 
 /** A page source that can be moved to a different Raft log index. */

@@ -6,4 +6,5 @@ export const TRANSIENT_TABLES = {
   namedLocks: "named_locks_1",
   readLocks: "read_locks_1",
   foreignKeySwitches: "foreign_key_switches_1",
+  mountLeases: "mount_leases_1",
 } as const;

@@ -50,6 +50,7 @@ import { hasRun04, lastRelease } from "./last_release.ts";
 import { Drain } from "../server/waits/drain.ts";
 import { sharedOptions } from "./shared_options.ts";
 import { stopNode } from "./stop_node.ts";
+import { MountRoutes } from "../protocols/mount/mount_routes.ts";
 
 export interface RunningNode {
   /** The HTTP API for in-process callers, which needs no socket or token. */
@@ -139,7 +140,8 @@ function appFactory(
 ): (access: Access, more?: readonly HttpExtension[]) => HttpHandler {
   return (access, more = []) => {
     const libsql = [new HranaHttp(hrana, deps.version), new ReplicaRoutes(access)];
-    const extensions = [new ConsolePages({ random, origins: deps.memberOrigins }), ...libsql, ...more];
+    const pages = new ConsolePages({ random, origins: deps.memberOrigins });
+    const extensions = [pages, ...libsql, new MountRoutes(access), ...more];
     return createApp({ ...deps, access, extensions });
   };
 }

@@ -123,6 +123,17 @@ export class FakeNodeService implements NodeService {
     return Promise.reject(new NodeError("internal", "No test of the HTTP layer writes pages"));
   }
 
+  acquireMount = noMounts;
+  renewMount = noMounts;
+  releaseMount = noMounts;
+  fenceMount = noMounts;
+  readMount = noMounts;
+  commitMount = noMounts;
+
+  clearMark(): Promise<boolean> {
+    return Promise.resolve(false);
+  }
+
   forward(_to: number | "leader", message: PassedMessage, timeoutMs: number): Promise<Uint8Array> {
     return this.passed.handle(message, timeoutMs);
   }
@@ -529,4 +540,8 @@ function encodeFields(text: string, format: ResultFormat): EncodedFields {
   if (format === "json") return { format, count, bytes: new TextEncoder().encode(text) };
   // Skip the map header, which is one byte long if the map has fewer than 16 keys.
   return { format, count, bytes: encodeMsgpack(fields).subarray(1) };
+}
+
+function noMounts(): Promise<never> {
+  return Promise.reject(new NodeError("internal", "The fake node serves no mounts"));
 }

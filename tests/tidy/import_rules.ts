@@ -33,6 +33,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/host/": `${SQL} core/executor/ deno.json`,
   "net/common/": "core/codec/ core/archive/ core/sql/text_without_values.ts type:core/sql/",
   "net/common/dqlite/": "net/common/tcp/message_stream.ts",
+  "net/mount/connection/": "type:core/service/ net/common/ net/server/http/chunked_decoder.ts",
   "net/peer/": "core/codec/ type:core/raft/ net/common/",
   "net/server/*/": SERVER,
   "net/server/processes/": `${SERVER} core/`,
@@ -61,7 +62,7 @@ const GROUP_ORDER = `
   driver.ts patches/ members/
   reads/ live/
   settings_reader.ts quotas/ system_tables/
-  concurrent/ writes/ timers/ holds/
+  concurrent/ writes/ mounts/ timers/ holds/
   storage/ branches/ health/
   archive_record.ts archive_service.ts fleet/
 `.trim().split(/\s+/).map((part) => `core/group/${part}`);

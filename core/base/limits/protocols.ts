@@ -68,6 +68,8 @@ export const PROTOCOL_LIMITS = {
 
   /** Maximum size of the pages in one call of `walraft mount`. Larger transactions are sent in parts, so that they delay no other request. */
   mountPartBytesMax: 1 * MIB,
+  /** Maximum time between two parts of a transaction of `walraft mount`. An unfinished transaction prevents Raft log compaction. */
+  mountPartPauseMsMax: 60_000,
   /** Time without a renewal after which `walraft mount` loses its databases. It outlasts an election, and bounds the time of a takeover. */
   mountLeaseMs: 10_000,
   /** Maximum number of databases per `walraft mount`, all of which are checked before the lease begins. */

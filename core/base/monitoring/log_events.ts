@@ -131,6 +131,13 @@ const DATABASES = {
   name_not_recorded: ["warn", "A database's name could not be recorded as used. The leader retries."],
   branch_copied: ["info", "A branch received its own copy of the data."],
   branch_not_copied: ["warn", "Copying a branch failed. The node retries."],
+  mount_started: ["info", "`walraft mount` became the owner of its databases."],
+  mount_ended: ["info", "A mount's lease was released, expired, was canceled or could not be stored."],
+  database_unmarked: ["info", "An administrator allowed SQL writes to an externally written database."],
+  indexes_rebuilt: [
+    "info",
+    "A write rebuilt the expression, partial and generated-column indexes that another SQLite version had computed.",
+  ],
   rolled_back: ["info", "A database was rolled back to an earlier point in time."],
   restore_partly_checked: [
     "warn",

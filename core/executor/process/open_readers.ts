@@ -9,7 +9,7 @@ import type { OpenFiles } from "../../pages/open_files.ts";
 import type { PageCorruption } from "../../pages/page_corruption.ts";
 import { ChangeReader } from "../../sql/changes/change_reader.ts";
 import type { AddedFunctions, EngineFor } from "../../sql/engine.ts";
-import { fileSource, type PageSource, storesUtf16 } from "../../sql/page_source.ts";
+import { fileSource, lacksSchema, type PageSource, storesUtf16 } from "../../sql/page_source.ts";
 import type { SessionKind } from "../pool/job.ts";
 import type { PagesJob } from "../messages.ts";
 import type { OpenSession, OpenSessions } from "./open_sessions.ts";
@@ -48,6 +48,8 @@ class OpenReader implements OpenSession {
     rehearser: undefined,
   };
   changes: ChangeReader | undefined;
+  /** Whether the sessions were opened before the encoding was final. */
+  isProvisional = false;
 
   constructor(source: LogPageSource) {
     this.source = source;
@@ -97,9 +99,24 @@ export class OpenReaders {
   /** Returns the database's session if it is open and has not crashed. This may close other sessions. */
   session(databaseId: DatabaseId, kind: SessionKind = "reader"): ReaderSession | undefined {
     const reader = this.#readers.get(databaseId);
+    if (reader?.isProvisional) this.#checkEncoding(databaseId, reader);
     if (reader?.sessions[kind]?.isDead) reader.sessions[kind] = undefined;
     if (reader?.sessions[kind] !== undefined) this.#options.sessions.use(reader);
     return reader?.sessions[kind];
+  }
+
+  /** Closes the sessions if a mount has chosen UTF-16, which needs another SQLite build. */
+  #checkEncoding(databaseId: DatabaseId, reader: OpenReader): void {
+    let isUsable = false;
+    try {
+      reader.isProvisional = this.withPages(databaseId, Infinity, lacksSchema);
+      isUsable = reader.isProvisional || !this.withPages(databaseId, Infinity, storesUtf16);
+    } catch {
+      // Opening the next session reports the unreadable page.
+    }
+    if (isUsable) return;
+    this.#options.sessions.remove(reader);
+    reader.close();
   }
 
   /** Returns the database's session, opening it if necessary. */
@@ -114,6 +131,7 @@ export class OpenReaders {
     sessions.remove(reader);
     const admission = sessions.admit(`reader ${groupId} ${databaseId}`);
     source.at = Infinity;
+    const isProvisional = source.pageCount() <= 1 && lacksSchema(source);
     const module = await this.#options.engineFor(storesUtf16(source));
     const rehearses = kind === "rehearser";
     const session = await ReaderSession.open({ ...this.#options, ...admission, module, source, rehearses });
@@ -124,6 +142,7 @@ export class OpenReaders {
       return session;
     }
     reader.sessions[kind] = session;
+    reader.isProvisional ||= isProvisional;
     sessions.add(reader, admission);
     return session;
   }

@@ -57,6 +57,7 @@ export class MoveSource {
     }
     store.placements.requireServed(name);
     const database = reads.find(name);
+    this.#deps.writes.catalog.fence.mounts?.requireUnmounted(name, "move");
     if (database.isUndone) {
       throw refusal(action, "a rollback replaced it, and its timers would start again; drop it or branch it");
     }
@@ -151,6 +152,7 @@ export class MoveSource {
       // The session ends with the leadership, so this node has led since it read `before`.
       this.sessions.use(move);
       this.#requireSame(name, rounds);
+      catalog.fence.mounts?.requireUnmounted(name, "move");
       const suspension = placements.suspension?.();
       if (suspension !== undefined) throw suspension;
       const sealed: Placement = { name, state: "sealed", epoch, cluster, arrival: before?.arrival };

@@ -52,6 +52,8 @@ interface SystemTableListDeps extends ModuleCodeDeps {
     deadlineMs: Milliseconds,
     upload?: Database,
   ) => Promise<unknown>;
+  /** On the leader, returns the statements that copy the mount leases into such an upload. */
+  readonly copyLeases: (upload: Database) => Promise<readonly Statement[]>;
   /** On the leader, drops a database's empty system tables. */
   readonly tidy: (database: string, deadlineMs: Milliseconds) => Promise<unknown>;
   /**
@@ -197,9 +199,9 @@ export class SystemTableList {
       const database = this.#first;
       if (store.findAtTip(database) === undefined) this.keep(database, [], Promise.resolve(0));
       else {
-        // A database that is moving or has moved cannot be written here.
+        // A database that is moving, has moved or is externally written cannot be written here.
         await tidy(database, clock.nowMs() + LIMITS.requestMsDefault)
-          .catch((error) => isFenced(error) || Promise.reject(error));
+          .catch((error) => error?.code === "statement_refused" || isFenced(error) || Promise.reject(error));
       }
       await this.#changing.get(database);
       await this.#reader.reading;
@@ -236,9 +238,9 @@ export class SystemTableList {
   }
 
   /**
-   * Copies the list, the module code, the used names and the token revocations into an upload that will
-   * replace the settings database. The copy happens before the upload becomes visible, so a leader crash
-   * cannot lose the data.
+   * Copies the list, the module code, the used names, the mount leases and the token revocations into an
+   * upload that will replace the settings database. The copy happens before the upload becomes visible, so a
+   * leader crash cannot lose the data.
    * @param activate makes the upload visible
    * @throws NodeError if the copy fails, in which case nothing was replaced
    */
@@ -256,6 +258,8 @@ export class SystemTableList {
         `SELECT name, created_ms FROM ${USED_NAMES_TABLE}`,
       );
       for await (const rows of usedNames) await write(addUsedNames(rows));
+      const leases = await this.#deps.copyLeases(upload);
+      if (leases.length > 0) await write(leases);
       const warning = await keepRevocations(this.#deps, upload, write);
       const activated = await activate();
       if (warning !== undefined) events.event("tokens_restored", { warning });

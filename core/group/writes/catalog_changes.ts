@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -88,6 +89,8 @@ export class CatalogChanges {
       throw new NodeError("timeout", `Cannot drop database ${name}: another request replaced it; try again`);
     }
     if (name === SETTINGS_DATABASE && this.#deps.systemTables.areInUse) throw settingsNeeded();
+    if (name === SETTINGS_DATABASE) this.fence.mounts?.requireNoLeases(database);
+    this.fence.mounts?.requireUnmounted(name, "drop");
     const index = await this.#drop(name, database, deadlineMs, found);
     this.fence.claims?.onDropped(name);
     return { index };
@@ -179,6 +182,7 @@ export class CatalogChanges {
     store.placements.requireServed(name);
     const existing = store.findAtTip(name);
     if (existing !== undefined && existing.name !== name) throw beingRenamed(name);
+    this.fence.mounts?.requireUnmounted(name, "write to", true);
     if (existing !== undefined || !createDatabases || !mayCreate) return existing;
     this.fence.requireOwned(name);
     const { database } = this.#create(name, false, PAGE_SIZE_DEFAULT);
@@ -223,12 +227,23 @@ export class CatalogChanges {
     return await this.drop(database.name, deadlineMs).then(() => true, () => false);
   }
 
+  /** Replaces a database that was never written with an empty one of another page size, as of the log's tip. */
+  replaceEmpty({ name, tipPageCount }: Database, pageSize: number): Database {
+    assert(tipPageCount === 0, "The page size of a database with pages was changed");
+    const { database } = this.#create(name, true, pageSize);
+    this.#log.proposeDrop(encodeActivate({ databaseId: database.id, wallMs: this.#deps.clock.wallMs() }));
+    const problem = this.#log.appendProposed();
+    if (problem !== undefined) throw problem;
+    return database;
+  }
+
   /** Creates a staged database, which is invisible until `finishImport`. */
   async beginImport(name: string, pageSize: number, deadlineMs: Milliseconds): Promise<DatabaseId> {
     const claiming = this.fence.claimIfPlaced(name, deadlineMs);
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
     this.fence.foundAgain(name);
+    this.fence.mounts?.requireUnmounted(name, "replace");
     return await this.#stagingCommitted(this.#create(name, true, pageSize), deadlineMs);
   }
 
@@ -330,6 +345,7 @@ export class CatalogChanges {
     const { store, writers, clock, systemTables } = this.#deps;
     const { name } = this.stagedOrThrow(databaseId);
     if (since !== undefined) this.#requireUnchanged(name, since);
+    if (placement === undefined) this.fence.mounts?.requireUnmounted(name, "replace");
     const replaced = store.findAtTip(name);
     const after = placement ?? this.fence.foundAgain(name);
     if (after === undefined) this.fence.requireOwned(name);

@@ -4,10 +4,11 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Database } from "../../pages/database.ts";
 import { HEADER_BYTES, pageSizeOf, presentAsWal } from "../../pages/database_header.ts";
 import type { Frame } from "../../pages/entry_body.ts";
+import { keepMark } from "../../pages/external_mark.ts";
 
 /** Offsets in the header of page 1: https://sqlite.org/fileformat2.html#the_database_header */
-const Header = {
-  fixedFractions: 20,
+export const Header = {
+  reservedBytes: 20,
   changeCounter: 24,
   pageCount: 28,
   encoding: 56,
@@ -48,7 +49,7 @@ export function checkOutsidePages(
   checkTransactionSize(frames.size, pageCount - tipPageCount, pageSize);
   // To clients, even an empty database appears to have page 1. The first write must store that page, whether
   // or not SQLite changed it.
-  if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first));
+  if (tipPageCount === 0 || changed !== undefined) frames.set(1, storedFirstPage(changed ?? first, first));
   // SQLite does not write pages that it allocated but left unused. Write zeros for them, to replace any older
   // versions in the log.
   for (let added = tipPageCount + 1; added <= pageCount; added++) {
@@ -74,27 +75,31 @@ function checkHeaderUnchanged(before: Uint8Array, after: Uint8Array): void {
   if (!isSame(0, 18)) {
     throw rejected("page 1 has a different page size, which cannot be changed while the database is mounted");
   }
-  if (!isSame(Header.fixedFractions, Header.changeCounter)) {
+  if (!isSame(Header.reservedBytes, Header.changeCounter)) {
     throw rejected("page 1 has different payload fractions or a different amount of reserved space per page");
   }
   if (!isSame(Header.encoding, Header.encoding + 4)) throw rejected("page 1 has a different text encoding");
-  // SQLite trusts the header's page count only if these two fields are equal. Otherwise, it uses the file
-  // size.
-  const isCounted = readUint32(after, Header.changeCounter) === readUint32(after, Header.versionValidFor);
-  if (!isCounted || readUint32(after, Header.pageCount) === 0) {
+  if (validPageCount(after) === undefined) {
     throw rejected(
       "page 1 has no valid page count: its change counter and version-valid-for number differ",
     );
   }
 }
 
-function readUint32(page: Uint8Array, offset: number): number {
+/** SQLite trusts the header's page count only if two other fields are equal. Otherwise, it uses the file size. */
+export function validPageCount(header: Uint8Array): number | undefined {
+  const isCounted = readUint32(header, Header.changeCounter) === readUint32(header, Header.versionValidFor);
+  return isCounted ? readUint32(header, Header.pageCount) || undefined : undefined;
+}
+
+export function readUint32(page: Uint8Array, offset: number): number {
   return new DataView(page.buffer, page.byteOffset, HEADER_BYTES).getUint32(offset);
 }
 
-function storedFirstPage(page: Uint8Array): Uint8Array {
+function storedFirstPage(page: Uint8Array, before: Uint8Array): Uint8Array {
   const stored = page.slice();
   presentAsWal(stored);
+  keepMark(stored, before);
   return stored;
 }
 
@@ -110,6 +115,6 @@ function checkTransactionSize(count: number, addedCount: number, pageSize: numbe
   );
 }
 
-function rejected(reason: string): NodeError {
+export function rejected(reason: string): NodeError {
   return new NodeError("bad_request", `Cannot commit pages: ${reason}; nothing was logged`);
 }

@@ -10,7 +10,7 @@ import type { HeldWriter, PartOptions } from "./write_lock_holder.ts";
 import { ExecutorLost } from "../../executor/pool/job.ts";
 
 /** The interval between checks of the other nodes' free space. Their disk reserve must hold this many parts. */
-const PARTS_PER_CHECK = 8;
+export const PARTS_PER_CHECK = 8;
 
 /**
  * Moves a spilled transaction from its executor to the Raft log, a few parts at a time. It stops before the last

@@ -110,7 +110,10 @@ export class RollbackEntries {
     // Append first so that the check sees concurrent name changes.
     const problem = log.appendProposed();
     if (problem !== undefined) throw problem;
-    for (const each of [name, to ?? name]) store.placements.requireServed(each);
+    for (const each of [name, to ?? name]) {
+      store.placements.requireServed(each);
+      this.#deps.catalog.fence.mounts?.requireUnmounted(each, each === name ? "roll back" : "rename");
+    }
     const undone = store.findAtTip(name);
     if (undone === undefined) {
       throw cannot(

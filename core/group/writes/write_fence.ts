@@ -7,6 +7,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import { databaseMoving, type FleetChange, type Placement } from "../../pages/placements.ts";
 import type { DatabaseWriters } from "./database_writer.ts";
 import type { LeaderLog } from "./leader_log.ts";
+import type { ActiveStatement } from "../../executor/monitoring/active_statement.ts";
 
 export interface WriteFenceDeps {
   readonly log: LeaderLog;
@@ -28,11 +29,27 @@ export interface NameClaims {
   onDropped(name: string): void;
 }
 
+/** Only its owner may change a database that `walraft mount` has mounted. */
+export interface MountOwners {
+  /**
+   * Call in the same turn as the change.
+   * @param action completes "Cannot ... NAME"
+   * @param isSql whether the change runs in a writer session, which also rejects externally written databases
+   * @throws NodeError that names the owner
+   */
+  requireUnmounted(name: string, action: string, isSql?: boolean): void;
+  /** @throws NodeError if dropping the settings database would lose a lease */
+  requireNoLeases(settings: Database): void;
+  isSendingParts(database: Database): boolean;
+  active(name: string): ActiveStatement[];
+}
+
 /** The leader's side of a fleet's fence. It decides which names may be written, and logs changes to that. */
 export class WriteFence {
   readonly #deps: WriteFenceDeps;
   /** Undefined without `--fleet`. */
   claims: NameClaims | undefined;
+  mounts: MountOwners | undefined;
   /** The last write that waits for the claim of each name. */
   readonly #firstWrites = new Map<string, Promise<void>>();
 

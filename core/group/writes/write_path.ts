@@ -87,6 +87,7 @@ export class WritePath {
   readonly rollbacks: RollbackEntries;
   readonly gate: TransactionGate;
   readonly concurrent: ConcurrentDatabases;
+  readonly largeCommits: LargeCommits;
   readonly #deps: WritePathDeps;
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
@@ -123,6 +124,7 @@ export class WritePath {
     );
     let batchNumber = 0;
     const largeCommits = new LargeCommits(deps);
+    this.largeCommits = largeCommits;
     const concurrent = this.concurrent = new ConcurrentDatabases(deps);
     const shared = { ...deps, concurrent, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);
@@ -135,6 +137,10 @@ export class WritePath {
     this.#deferredDeps = { ...deps, writes: this, concurrent, budgets };
   }
 
+  get log(): LeaderLog {
+    return this.#log;
+  }
+
   get waitingCount(): number {
     let count = this.commits.waitingCount;
     for (const writer of this.#writers) count += writer.pendingCount;
@@ -145,7 +151,8 @@ export class WritePath {
   active(database: string): ActiveStatement[] {
     const writers = [...this.#writers].filter((writer) => writer.database.name === database);
     const holders = [...writers, ...this.concurrent.participantsOf(database)];
-    return [...this.commits.active(database), ...holders.flatMap((each) => each.active())];
+    const mounts = this.catalog.fence.mounts?.active(database) ?? [];
+    return [...mounts, ...this.commits.active(database), ...holders.flatMap((each) => each.active())];
   }
 
   /** See `DatabaseWriter`. */
@@ -156,6 +163,8 @@ export class WritePath {
   /** Whether an interactive transaction or an upload is in progress. A leader change would abort it. */
   get isHeld(): boolean {
     for (const writer of this.#writers) if (writer.needsLeader) return true;
+    // A mount's large transaction has no writer.
+    if (this.#deps.store.spans.open.length > 0) return true;
     return this.gate.admitted.size > 0 || !this.#deps.store.staged().every(isCleanCopy);
   }
 
@@ -386,6 +395,7 @@ export class WritePath {
     this.gate.requireOpen();
     const claiming = this.catalog.fence.claimForWrite(name, deadlineMs);
     if (claiming !== undefined) await claiming;
+    this.catalog.fence.mounts?.requireUnmounted(name, "write pages to");
     const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
     return await this.#turn(database, deadlineMs, (turn) => ({ ...turn, holder, holdMs }));
   }
@@ -494,6 +504,7 @@ export class WritePath {
     for (const databaseId of store.spans.open) {
       const database = store.get(databaseId);
       if (database === undefined || this.#writers.find(databaseId)?.isSendingParts) continue;
+      if (this.catalog.fence.mounts?.isSendingParts(database)) continue;
       const { pageSize, tipPageCount: pageCount } = database;
       try {
         this.#log.proposeDrop(

@@ -267,6 +267,7 @@ const FOR_CLIENTS: ReadonlySet<string> = new Set<PeerMethod>([
   "query",
   "transaction",
   "pass_on",
+  "mount_commit",
 ]);
 
 /** These calls cannot be resent, and may carry a long read that a former leader can still finish. */
@@ -282,6 +283,10 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "fleet_view",
   "fleet_locate",
   "fleet_moved",
+  "mount_renew",
+  "mount_fence",
+  "mount_read",
+  "mount_list",
 ]);
 
 /** Whether the call is safe to retry even if the first attempt took effect. */

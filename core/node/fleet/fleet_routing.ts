@@ -12,13 +12,15 @@ import { replacing } from "../../base/replacing.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import { notFound } from "../../group/reads/read_path.ts";
-import { databaseLost } from "../../pages/placements.ts";
+import { databaseLost, type FleetCluster } from "../../pages/placements.ts";
 import type { Location } from "../../service/fleet.ts";
 import type { LiveListener, LiveRequest } from "../../service/live.ts";
 import type { NodeService } from "../../service/node_service.ts";
 import type { QueryRequest, Transaction, TransactionOptions } from "../../service/sql.ts";
 import type { Node } from "../node.ts";
 import { RoutedTransaction } from "./routed_transaction.ts";
+import type { MountRequest } from "../../service/mounts.ts";
+import { checkRequest } from "../../group/mounts/acquisition.ts";
 
 /** The methods whose first argument is a database name or a request with one, and that can be repeated. */
 const HELD = [
@@ -36,6 +38,7 @@ const HELD = [
   "readChanges",
   "openPages",
   "openPageWriter",
+  "clearMark",
   "listConsumers",
   "acknowledge",
   "deleteConsumer",
@@ -68,6 +71,10 @@ export function withFleetRouting(node: Node): NodeService {
     schemaIndex: (name) => routing.isSuperseded(name) ? 0 : node.schemaIndex(name),
     live: (request, listener) => routing.live(request, listener),
     beginTransaction: (database, options) => routing.beginTransaction(database, options),
+    async acquireMount(request, timeoutMs) {
+      await routing.locateMount(request, timeoutMs);
+      return await node.acquireMount(request, timeoutMs);
+    },
     diff: (database, options) =>
       routing.runWithSource({ database }, options.from, () => node.diff(database, options)),
     rollback(database, options) {
@@ -166,6 +173,29 @@ class FleetRouting {
     if (location.state === "away") throw databaseMoved(database, location.cluster);
     if (location.state === "lost" && !acceptsLost) throw databaseLost(database, location.arrival);
     return location;
+  }
+
+  /** @throws NodeError unless this cluster has all of the mount's databases that exist */
+  async locateMount(request: MountRequest, timeoutMs: Milliseconds): Promise<void> {
+    checkRequest(request);
+    const owned: { readonly name: string; readonly cluster: FleetCluster | undefined }[] = [];
+    for (const { name } of request.databases) {
+      const location = this.#isHere(name)
+        ? undefined
+        : await this.#node.locate(name, holdMsOf({ database: name, timeoutMs }));
+      if (location?.state === "unowned") continue;
+      owned.push({ name, cluster: location?.state === "away" ? location.cluster : undefined });
+    }
+    const [first] = owned;
+    const other = owned.find(({ cluster }) => cluster?.name !== first?.cluster?.name);
+    // Two other clusters may be outdated hints, so only a cluster that has one of the databases rejects the mount.
+    if (other !== undefined && owned.some(({ cluster }) => cluster === undefined)) {
+      throw new NodeError(
+        "fleet_refused",
+        `Cannot mount ${first?.name} and ${other.name} together: they are in different clusters; move one of them first`,
+      );
+    }
+    if (first?.cluster !== undefined) throw databaseMoved(first.name, first.cluster);
   }
 
   /** A bookmark from another cluster says nothing about this Raft log, but the leader has all that it covers. */

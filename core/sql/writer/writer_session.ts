@@ -11,7 +11,7 @@ import type { InstancePool } from "../instance_pool.ts";
 import type { UnreservedRowids } from "../journal/reserved_rowids.ts";
 import type { KeyTableName } from "./key_table.ts";
 import type { BatchNumber } from "./page_overlay.ts";
-import { type PageSource, sqliteVersionIn } from "../page_source.ts";
+import { isExternallyWritten, type PageSource, sqliteVersionIn } from "../page_source.ts";
 import type { ParsedSchemas } from "../parsed_schemas.ts";
 import type { ModuleRejection, Stall } from "../procedures/built_in/built_in.ts";
 import type { SystemTableUpdate } from "../procedures/system_table_changes.ts";
@@ -159,6 +159,8 @@ export class WriterSession {
    * pending. It is cleared when the indexes match this build, or when the initial rebuild is skipped.
    */
   #foreignVersion: number | undefined;
+  /** Whether the database is marked as externally written. Such a session runs nothing, and so rebuilds no index. */
+  #isExternal = false;
   /** The effects of the transactions whose pages have not been taken yet. */
   #dropEffects: readonly DropEffect[] | undefined;
 
@@ -178,6 +180,7 @@ export class WriterSession {
     const writer = new WriterSession(session, files, limits, options);
     const isSmall = source.pageCount() * source.pageSize <= limits.reindexedAtOnceBytesMax;
     if (isSmall) writer.#foreignVersion = sqliteVersionIn(source);
+    writer.#isExternal = isExternallyWritten(source);
     return writer;
   }
 
@@ -329,6 +332,10 @@ export class WriterSession {
     const tallies: Tally[] = [];
     let responseBytes = 0;
     assert(!this.hasTransaction, "A batch arrived while a transaction was open");
+    if (this.#isExternal) {
+      const rejection = { ok: false, error: toErrorRecord(externallyWritten()) } as const;
+      return { results: jobs.map(() => rejection), pages: [], pageCount: this.#files.wal.pageCount };
+    }
     this.#checkpointWhenLarge();
     if (this.#stopsAtPages && this.#leavesIndexes()) {
       return { results, pages: [], pageCount: this.#files.wal.pageCount };
@@ -412,6 +419,7 @@ export class WriterSession {
 
   /** @throws NodeError */
   beginTransaction(client?: ClientState): void {
+    if (this.#isExternal) throw externallyWritten();
     this.#checkpointWhenLarge();
     // A checkpoint draws a random salt for the WAL, which affects no result.
     if (this.#stopsAtPages) this.resetRandom();
@@ -580,6 +588,15 @@ export class WriterSession {
     this.#statements.procedures.close();
     this.#session.close();
   }
+}
+
+function externallyWritten(): NodeError {
+  return new NodeError(
+    "statement_refused",
+    "Cannot write: walraft mount marked this database as externally written, because its application's SQL " +
+      "functions and collations may differ from the server's. Write through a mount, or have an administrator run " +
+      "walraft unmark DATABASE",
+  );
 }
 
 function runsScripts({ statements }: WriteJob): boolean {

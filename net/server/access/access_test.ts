@@ -16,6 +16,8 @@ import { Session } from "../sessions/session.ts";
 import { readKeys, SignedTokens } from "./signed_tokens.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
 import type { TokenRequest } from "./tokens.ts";
+import type { MountCommitPart } from "../../../core/service/mounts.ts";
+import { mountRequest } from "../../../tests/support/mounted_file.ts";
 
 const TOKEN_REQUEST: TokenRequest = {
   role: "client",
@@ -214,6 +216,7 @@ const bytes = async function* (): AsyncGenerator<Uint8Array> {
 };
 const PAST = { index: 1 };
 const DIFF = { rowsMax: 1, format: "json", timeoutMs: 1_000 };
+const OWNED = { owner: "1.a:shop", database: "shop", version: 0 };
 const MOUNT = { holder: "a test", holdMs: 1_000, timeoutMs: 1_000 };
 const CALLS: {
   readonly [K in keyof NodeService]: readonly [Need, (node: NodeService) => unknown];
@@ -264,6 +267,13 @@ const CALLS: {
   backup: ["read", async (node) => await (await node.backup("shop", 1_000)).chunks.return?.()],
   openPages: ["read", async (node) => (await node.openPages("shop", undefined, 1_000)).close()],
   openPageWriter: ["schema", async (node) => (await node.openPageWriter("shop", MOUNT)).close()],
+  acquireMount: ["schema", (node) => node.acquireMount(mountRequest("", "shop"), 1_000)],
+  renewMount: ["schema", (node) => node.renewMount(OWNED.owner, 1_000)],
+  releaseMount: ["schema", (node) => node.releaseMount(OWNED.owner, 1_000)],
+  fenceMount: ["schema", (node) => node.fenceMount(OWNED.owner, "shop", 1_000)],
+  readMount: ["schema", (node) => node.readMount({ ...OWNED, first: 1, count: 1 }, 1_000)],
+  commitMount: ["schema", (node) => node.commitMount(OWNED as MountCommitPart, 1_000)],
+  clearMark: ["admin", (node) => node.clearMark("shop", 1_000)],
   restore: ["schema", (node) => node.restore("shop", bytes(), 1_000)],
   restoreAsOf: [
     "schema",

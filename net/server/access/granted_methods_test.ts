@@ -116,6 +116,12 @@ const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[]
   [OWNERS, ["createDatabase", "dropDatabase", "restore", "restoreAsOf", "openPageWriter"], ["shop", {
     asOf: {},
   }]],
+  [OWNERS, ["acquireMount"], [{ databases: [{ name: "shop" }] }]],
+  [OWNERS, ["renewMount", "releaseMount", "fenceMount"], ["1.a:shop"]],
+  [OWNERS, ["readMount", "commitMount"], [{ owner: "1.a:shop" }]],
+  [ADMINS, ["acquireMount"], [{ databases: [{ name: "shop" }, { name: "unlisted" }] }]],
+  [ADMINS, ["commitMount"], [{ owner: "1.a:shop,unlisted", database: "shop" }]],
+  [ADMINS, ["clearMark"], ["shop"]],
   [OWNERS, ["branch"], ["shop", { name: "shop" }]],
   [OWNERS, ["rollback"], ["shop", { keepAs: "shop", target: { index: 1 } }]],
   ["admin monitor", ["metrics"], []],

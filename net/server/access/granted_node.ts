@@ -27,6 +27,8 @@ import {
   type Right,
 } from "../../common/principal.ts";
 import { accessPlanOf } from "../sessions/statement_plan.ts";
+import type { MountRequest } from "../../../core/service/mounts.ts";
+import { databasesOf } from "../../../core/base/names/mount_owner.ts";
 
 /** Throws NodeError `unauthorized` if the token has expired or was revoked. A connection may outlive its token. */
 type CheckToken = () => void | Promise<void>;
@@ -41,10 +43,11 @@ type ExplainCall = (module: string, database: string) => string | undefined;
  * - `state`: the monitor role, or read permission on the named database
  * - `name`: the same as `state`, but permission to call the database's procedures is also enough
  * - `statement`: the access depends on the SQL statement, and `GrantedCaller` checks it
+ * - `mount`: schema permission on every database of the mount
  * - a `Right`: that permission on the named database
  * - a `RoleNeed`: that role
  */
-type Need = "nothing" | "token" | "name" | "statement" | "state" | Right | RoleNeed;
+type Need = "nothing" | "token" | "name" | "statement" | "state" | "mount" | Right | RoleNeed;
 
 /**
  * A required role, and the action that the error message mentions. The role `member` means that only other
@@ -114,6 +117,13 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   rollback: "schema",
   // Writing raw pages can change anything, including the schema.
   openPageWriter: "schema",
+  acquireMount: "mount",
+  renewMount: "mount",
+  releaseMount: "mount",
+  fenceMount: "mount",
+  readMount: "mount",
+  commitMount: "mount",
+  clearMark: ["admin", "unmark a database"],
   metrics: ["monitor", "read the metrics"],
   checkpoint: ["admin", "run a checkpoint"],
   addMember: ["admin", "add a member"],
@@ -418,6 +428,10 @@ class GrantedCaller {
   #authorize(need: Exclude<Need, "nothing">, subject: unknown): void {
     if (need === "token" || need === "statement") return;
     const { principal } = this;
+    if (need === "mount") {
+      for (const name of mountedBy(subject as MountSubject)) requirePermission(principal, "schema", name);
+      return;
+    }
     if (typeof need === "string") {
       const database = databaseOf(subject)!;
       if (need !== "state" && need !== "name") requirePermission(principal, need, database);
@@ -543,6 +557,14 @@ class GrantedCaller {
 /** @param subject the first argument of a `NodeService` method */
 function databaseOf(subject: unknown): string | undefined {
   return typeof subject === "string" ? subject : (subject as { database?: string } | undefined)?.database;
+}
+
+/** The first argument of a `Mounts` method. */
+type MountSubject = MountRequest | { readonly owner: string } | string;
+
+function mountedBy(subject: MountSubject): string[] {
+  if (typeof subject === "string") return databasesOf(subject);
+  return "owner" in subject ? databasesOf(subject.owner) : subject.databases.map(({ name }) => name);
 }
 
 /** Matches an argument that is only a literal or a parameter. */

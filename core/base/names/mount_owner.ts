@@ -1,0 +1,9 @@
+/** An owner ID lists its databases, so that any node can authorize a call without knowing the lease. */
+export function ownerId(unique: string, databases: readonly string[]): string {
+  return `${unique}:${databases.join(",")}`;
+}
+
+/** Returns at least one name, even for an invalid ID. */
+export function databasesOf(owner: string): string[] {
+  return owner.slice(owner.indexOf(":") + 1).split(",");
+}

@@ -1,0 +1,38 @@
+import { NodeError } from "../base/errors.ts";
+import type { Milliseconds } from "../base/ids.ts";
+import type { MountAdmin, Mounts } from "../service/mounts.ts";
+import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_calls.ts";
+import type { NodeRuntime } from "./node_runtime.ts";
+
+/** Returns the mount methods of a node, all of which run on the leader. */
+export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
+  const { clock } = member.options;
+  const atLeader = async <M extends PeerMethod>(
+    method: M,
+    request: PeerMethods[M]["request"],
+    timeoutMs: Milliseconds,
+  ): Promise<PeerMethods[M]["response"]> => {
+    member.ticker.watch();
+    try {
+      return await member.calls.atLeader(method, request, clock.nowMs() + timeoutMs);
+    } catch (cause) {
+      if (!isUnknownCall(cause)) throw cause;
+      const message = "The leader runs an older version of walraft, which has no mounts; upgrade all nodes";
+      throw new NodeError("statement_refused", message, {}, { cause });
+    }
+  };
+  return {
+    acquireMount: (request, timeoutMs) => atLeader("mount_acquire", request, timeoutMs),
+    renewMount: async (owner, timeoutMs) => void await atLeader("mount_renew", { owner }, timeoutMs),
+    releaseMount: async (owner, timeoutMs) => void await atLeader("mount_release", { owner }, timeoutMs),
+    fenceMount: (owner, database, timeoutMs) => atLeader("mount_fence", { owner, database }, timeoutMs),
+    readMount: (request, timeoutMs) => atLeader("mount_read", request, timeoutMs),
+    async commitMount(part, timeoutMs) {
+      const startMs = clock.nowMs();
+      const version = await atLeader("mount_commit", part, timeoutMs);
+      if (part.isLast) member.traffic.countWrite(part.database, startMs);
+      return version;
+    },
+    clearMark: (name, timeoutMs) => atLeader("clear_mark", { name }, timeoutMs),
+  };
+}

@@ -1,0 +1,129 @@
+import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
+import type { ErrorBody } from "../../common/error_body.ts";
+import {
+  CLUSTER_HEADER,
+  decodeMessage,
+  LEADS_HEADER,
+  MOUNT_PATH,
+  MOUNT_TYPE,
+  type MountMessage,
+  type MountMethod,
+} from "../../common/mount_messages.ts";
+import { HttpLink, type LinkResponse } from "./http_link.ts";
+
+export interface Credentials {
+  readonly token?: string | undefined;
+  /** CA certificates to trust in addition to the public ones, as PEM text. */
+  readonly authority?: string | undefined;
+}
+
+export interface Outcome {
+  readonly result: MountMessage | NodeError;
+  /** Set if a node that serves mounts accepted the token. */
+  readonly clusterId?: string | undefined;
+  readonly leads?: boolean;
+}
+
+/** Nodes and proxies close idle connections, and a call on a closed connection would fail. */
+const IDLE_MS_MAX = 4_000;
+
+/** The connections to one URL. Each call in progress has its own, so a renewal never waits behind pages. */
+export class RemoteNode {
+  readonly url: URL;
+  readonly #credentials: Credentials;
+  readonly #busy = new Set<HttpLink>();
+  /** The most recently used link is last. */
+  readonly #idle: HttpLink[] = [];
+
+  constructor(url: URL, credentials: Credentials) {
+    this.url = url;
+    this.#credentials = credentials;
+  }
+
+  /** Never rejects. */
+  async call(
+    method: MountMethod,
+    body: readonly Uint8Array[],
+    clusterId: string | undefined,
+    timeoutMs: Milliseconds,
+  ): Promise<Outcome> {
+    const { token, authority } = this.#credentials;
+    let headers = `content-type: ${MOUNT_TYPE}\r\n`;
+    if (token !== undefined) headers += `authorization: Bearer ${token}\r\n`;
+    if (clusterId !== undefined) headers += `${CLUSTER_HEADER}: ${clusterId}\r\n`;
+    this.#closeIdle(performance.now() - IDLE_MS_MAX);
+    const link = this.#idle.pop() ?? new HttpLink(this.url, authority);
+    this.#busy.add(link);
+    try {
+      const response = await link.post(MOUNT_PATH + method, headers, body, timeoutMs);
+      if (link.isOpen) this.#idle.push(link);
+      const isSuccess = response.status === 200 && response.headers.get("content-type") === MOUNT_TYPE;
+      return {
+        result: isSuccess ? decodeMessage(response.body) : this.#errorIn(response),
+        clusterId: response.headers.get(CLUSTER_HEADER),
+        leads: response.headers.get(LEADS_HEADER) === "1",
+      };
+    } catch (error) {
+      this.#closeIdle(Infinity);
+      return { result: this.#unreachable(method, messageOf(error)) };
+    } finally {
+      this.#busy.delete(link);
+    }
+  }
+
+  /** Closes all connections, and fails their calls. */
+  disconnect(): void {
+    this.#closeIdle(Infinity);
+    for (const link of this.#busy) link.close();
+  }
+
+  #closeIdle(beforeMs: Milliseconds): void {
+    while (this.#idle.length > 0 && this.#idle[0]!.usedMs < beforeMs) this.#idle.shift()!.close();
+  }
+
+  #unreachable(method: MountMethod, reason: string): NodeError {
+    const message = `Cannot reach ${this.url.origin}: ${reason}`;
+    if (/certificate/i.test(reason)) {
+      return new NodeError(
+        "bad_request",
+        `${message}; pass its CA with --tls-ca, and use a name in its certificate`,
+      );
+    }
+    return new NodeError(method === "commit" ? "commit_unknown" : "timeout", message);
+  }
+
+  #errorIn({ status, body }: LinkResponse): NodeError {
+    const { origin } = this.url;
+    const error = parseError(body);
+    if (error === undefined) {
+      if (status >= 500 || status === 408 || status === 429) {
+        throw new Error(`a proxy returned HTTP status ${status}`);
+      }
+      const fix = status === 413 ? "let the proxy accept requests of 2 MiB" : "check the URL and any proxy";
+      return new NodeError(
+        "bad_request",
+        `${origin} returned HTTP status ${status} without a walraft response; ${fix}`,
+      );
+    }
+    const { code, message, retry, may_have_committed: _, ...details } = error;
+    if (code === "not_found") {
+      return new NodeError(
+        code,
+        `${origin} runs an older version of walraft, which has no mounts; upgrade all nodes`,
+      );
+    }
+    if (Object.hasOwn(ERROR_CODES, code)) return new NodeError(code, message, details);
+    return new NodeError(retry === "never" ? "bad_request" : "commit_unknown", message);
+  }
+}
+
+function parseError(body: Uint8Array): ErrorBody["error"] | undefined {
+  try {
+    const { error } = JSON.parse(new TextDecoder().decode(body));
+    return typeof error.retry === "string" ? error : undefined;
+  } catch {
+    return undefined;
+  }
+}

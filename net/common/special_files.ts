@@ -2,7 +2,7 @@
  * Paths under /dev, /proc and /sys. Deno opens almost none of them without `--allow-all`, so the standard
  * streams are recognized by name instead.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { normalize } from "node:path";
 
 const STREAMS = ["stdin", "stdout", "stderr"] as const;
@@ -30,4 +30,15 @@ export function explainSpecialFile(message: string): string {
       `walraft cannot open ${path}; use a path outside /dev, /proc and /sys` +
       (path.startsWith("/dev/shm") ? ", such as a tmpfs under /run" : ""),
   );
+}
+
+/** A pipe, such as `--token-file <(command)`, can be read only once. A second read could block the node. */
+export function isPipeOrDevice(path: string): boolean {
+  if (standardStreamOf(path) !== undefined) return true;
+  try {
+    const stats = statSync(path);
+    return !stats.isFile() && !stats.isDirectory();
+  } catch {
+    return false;
+  }
 }

@@ -4,7 +4,7 @@ import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { BegunStream, type ByteStream } from "../common/tcp/byte_stream.ts";
 import { CredentialFiles, type TlsOptions } from "../common/tcp/credentials.ts";
-import { rejectionOf, shakeHands } from "../common/tcp/server_tls.ts";
+import { rejectionOf, shakeHands } from "../common/tcp/server_handshake.ts";
 import { EncryptedSocket, TlsStream } from "../common/tcp/tls_stream.ts";
 import { HandshakeRejected, type ListenerOptions, type ShownCertificate } from "./wire/handshake.ts";
 import { CertificateOwners } from "./certificate_owners.ts";

@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import {
@@ -8,7 +8,7 @@ import {
   STRONG_LENGTH_MIN,
   warnAboutWeakSecrets,
 } from "../../common/secret_file.ts";
-import { standardStreamOf } from "../../common/special_files.ts";
+import { isPipeOrDevice } from "../../common/special_files.ts";
 import { parseTokenFile, type TokenFile } from "../../common/token_file.ts";
 import { digestOf } from "./tokens.ts";
 
@@ -83,16 +83,5 @@ export class AdminTokenFile {
       this.#error = error;
       this.#events.event("token_file_unusable", { file, error, advice: "the previous tokens remain valid" });
     }
-  }
-}
-
-/** A pipe, such as `--token-file <(command)`, can be read only once. A second read could block the node. */
-function isPipeOrDevice(path: string): boolean {
-  if (standardStreamOf(path) !== undefined) return true;
-  try {
-    const stats = statSync(path);
-    return !stats.isFile() && !stats.isDirectory();
-  } catch {
-    return false;
   }
 }

@@ -3,9 +3,10 @@ import { connect, createSecureContext, type PeerCertificate, type TLSSocket } fr
 import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { BegunStream, type ByteStream } from "../common/tcp/byte_stream.ts";
-import { CredentialFiles, type TlsOptions } from "../common/tcp/credentials.ts";
+import { type AuthorityNames, CredentialFiles, type TlsOptions } from "../common/tcp/credentials.ts";
 import { rejectionOf, shakeHands } from "../common/tcp/server_handshake.ts";
 import { EncryptedSocket, TlsStream } from "../common/tcp/tls_stream.ts";
+import { PEER_TLS } from "../common/tcp/trial_handshake.ts";
 import { HandshakeRejected, type ListenerOptions, type ShownCertificate } from "./wire/handshake.ts";
 import { CertificateOwners } from "./certificate_owners.ts";
 import { allowsServerAuth } from "./server_usage.ts";
@@ -18,15 +19,6 @@ const DAY_MS = 86_400_000;
  */
 const NAME = /^[\x20-\x7e]{1,64}$/;
 const NO_CERTIFICATE = "one side presented no certificate; start all nodes with --raft-tls";
-const OPTIONS = {
-  minVersion: "TLSv1.3",
-  requestCert: true,
-  // The certificate is checked in the walraft handshake rather than by TLS, so that both sides learn the
-  // reason for a rejection.
-  rejectUnauthorized: false,
-  // A node is identified by its certificate name, regardless of its address.
-  checkServerIdentity: () => undefined,
-} as const;
 
 export interface SecuredSocket {
   readonly socket: ByteStream;
@@ -51,17 +43,13 @@ export class MemberTls {
 
   /** @throws NodeError bad_request if the files are unusable */
   constructor(options: TlsOptions) {
-    let known: string | undefined;
     const problem = (certificate: X509Certificate): string | undefined => {
       const { subject, raw } = certificate.toLegacyObject();
-      const name = nameOf(subject);
-      // A reloaded certificate must keep the same name, or peers would reject this node when it next
-      // reconnects.
-      if (known !== undefined && name !== known) return `it belongs to ${name}, but this node is ${known}`;
-      return problemWith(name, raw);
+      return problemWith(nameOf(subject), raw);
     };
-    this.#credentials = new CredentialFiles({ ...options, problem });
-    this.name = known = nameOf(this.#credentials.current.certificate.toLegacyObject().subject);
+    const files = { ...options.files, peerAuthority: options.files.authority };
+    this.#credentials = new CredentialFiles({ ...options, files, problem });
+    this.name = nameOf(this.#credentials.current.certificate.toLegacyObject().subject);
     this.#watch(options.clock);
   }
 
@@ -85,12 +73,21 @@ export class MemberTls {
     return this.#credentials.leftMs();
   }
 
+  /** Returns why a restarted node could not use the certificate files. */
+  problem(): Promise<string | undefined> {
+    return this.#credentials.problem();
+  }
+
+  get authorityNames(): AuthorityNames {
+    return this.#credentials.current.authorityNames;
+  }
+
   /** Starts TLS on an outgoing socket. Rejects with HandshakeRejected if the peer does not use TLS. */
   async connect(tcp: ByteStream): Promise<SecuredSocket> {
-    const { pem, authority } = this.#credentials.current;
+    const { pem, authority } = await this.#credentials.latest();
     const encrypted = new EncryptedSocket(tcp);
     const stream = await new Promise<TLSSocket>((resolve, reject) => {
-      const stream = connect({ socket: encrypted, ...pem, ...OPTIONS }, () => resolve(stream));
+      const stream = connect({ socket: encrypted, ...pem, ...PEER_TLS }, () => resolve(stream));
       stream.on("error", reject);
     }).catch((error) => {
       if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") throw error;
@@ -108,10 +105,10 @@ export class MemberTls {
       const certificate = { problem: () => NO_CERTIFICATE };
       return { socket: begunStream, secrets, ...(secrets.length > 0 ? {} : { certificate }) };
     }
-    const { pem, authority } = this.#credentials.current;
-    const secureContext = createSecureContext({ ...pem, minVersion: OPTIONS.minVersion });
+    const { pem, authority } = await this.#credentials.latest();
+    const secureContext = createSecureContext({ ...pem, minVersion: PEER_TLS.minVersion });
     const encrypted = new EncryptedSocket(begunStream);
-    const stream = await shakeHands(encrypted, { ...OPTIONS, secureContext });
+    const stream = await shakeHands(encrypted, { ...PEER_TLS, secureContext });
     const isTrusted = rejectionOf(stream) === undefined;
     return { ...this.#secured(encrypted, stream, isTrusted, authority), secrets: [] };
   }
@@ -138,8 +135,8 @@ export class MemberTls {
     if (shown.raw === undefined) return NO_CERTIFICATE;
     const [theirs, ours] = [nameOf(shown.issuer), nameOf(authority?.toLegacyObject().subject)];
     return theirs === ours
-      ? `${name} is a client certificate or is outside its validity period (${shown.valid_from} to ${shown.valid_to}); ` +
-        "create a new one with `walraft certs`"
+      ? `${name} lacks the serverAuth or clientAuth usage, has an invalid signature, or is outside its ` +
+        `validity period (${shown.valid_from} to ${shown.valid_to}); create a new one with \`walraft certs\``
       : `${name} is signed by "${theirs}", but ${this.name} trusts "${ours}"; use the same CA for all nodes`;
   }
 }

@@ -153,10 +153,9 @@ Deno.test("MemberTls keeps its certificate when the files are replaced with anot
     const others = await authority.sign(name, kind);
     Deno.copyFileSync(others.key, files.key);
     Deno.copyFileSync(others.certificate, files.certificate);
-    clock.advance(1_000);
-    tls.leftMs();
+    await tls.problem();
   }
   match(events[0] ?? "", /certificate_unusable .* it belongs to two, but this node is one/);
-  match(events[1] ?? "", /certificate_unusable .* it belongs to alice, but this node is one/);
+  match(events[1] ?? "", /certificate_unusable .* alice is a client certificate/);
   equal(await connect({ tls }, { tls: await memberTls(authority, "three") }), "connected");
 });

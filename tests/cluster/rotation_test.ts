@@ -1,7 +1,8 @@
 /** Follows the manual's rotation recipes on three nodes, while a client writes through each node. */
-import { deepStrictEqual, equal, rejects } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
 import { runCerts } from "../../net/cli/certs/make_certificate.ts";
 import { capturedContext } from "../support/captured_context.ts";
+import { runCommand } from "../support/run_command.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
@@ -124,6 +125,31 @@ async function rotateToken(nodes: readonly NodeProcess[], load: Load): Promise<v
   await load.advance();
 }
 
+/** Makes two mistakes on one node, and undoes them. */
+async function renewWithWrongCa({ directory, nodes }: ProcessCluster, ca: string): Promise<void> {
+  const node = nodes[0]!;
+  const wrongCa = await createCa(`${directory}/certs-wrong`, [node]);
+  await Deno.writeTextFile(`${directory}/both.pem`, ca + wrongCa);
+  const check = () =>
+    runCommand("status", node.url, "--check", "--token=old-token", `--tls-ca=${directory}/both.pem`);
+
+  await installCertificate(`${directory}/certs-wrong`, node);
+  const rejected = await check();
+  equal(rejected.code, 1);
+  match(rejected.out, /node-1.* would not work after a restart.* no valid chain/);
+  await livez(node, ca);
+
+  await writeOnAll([node], "ca.pem", ca + wrongCa);
+  const adopted = await check();
+  equal(adopted.code, 1);
+  match(adopted.out, /node-1.* which is not trusted by node \d or \d/);
+  doesNotMatch(adopted.out, /node-[23].* not trusted/);
+
+  await installCertificate(`${directory}/certs`, node);
+  await writeOnAll([node], "ca.pem", ca);
+  await eventually("the cluster is healthy", async () => (await check()).code === 0);
+}
+
 async function rotateCa({ directory, nodes }: ProcessCluster, oldCa: string, load: Load): Promise<void> {
   const newCa = await createCa(`${directory}/certs-new`, nodes);
   for (const node of nodes) node.authority = oldCa + newCa;
@@ -144,6 +170,7 @@ Deno.test("the admin token and the CA are rotated under load without a failed re
   await using cluster = await ProcessCluster.empty(["--exit-with-parent", "--election-timeout-ms", "20000"]);
   const oldCa = await startNodes(cluster);
   const { nodes } = cluster;
+  await renewWithWrongCa(cluster, oldCa);
   const load = new Load(nodes);
   try {
     await rotateToken(nodes, load);

@@ -56,6 +56,16 @@ Deno.test("certs renews a node certificate for the same hosts unless others are 
   });
 });
 
+Deno.test("certs reports when it creates a CA", async () => {
+  await withDirectory(async (directory) => {
+    for (const expected of [/^Created a new CA in /, /^$/]) {
+      const context = capturedContext();
+      await CERTS.run({ directory, name: "admin", hosts: [], days: 1 }, context);
+      assert.match(context.output.err, expected);
+    }
+  });
+});
+
 Deno.test("certs never replaces a CA that is missing one of its files", async () => {
   await withDirectory(async (directory) => {
     const options = { directory, name: "node-1", hosts: ["localhost"], days: 10 };

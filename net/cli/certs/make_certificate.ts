@@ -12,7 +12,7 @@ export async function runCerts(
   { directory, name, hosts: named, days }: CertsOptions,
   { output, readFile }: CommandContext,
 ): Promise<number> {
-  const authority = await openCertificateAuthority(directory, readFile);
+  const authority = await openCertificateAuthority(directory, { output, readFile });
   const own = await pathForName(directory, await entriesOf(directory), name);
   const earlier = readIfThere(`${own}/cert.pem`, readFile);
   // If no hosts are given, reuse the previous certificate's hosts. Without hosts, a renewed node certificate
@@ -32,7 +32,7 @@ export async function runCerts(
 
 async function openCertificateAuthority(
   directory: string,
-  readFile: CommandContext["readFile"],
+  { output, readFile }: Pick<CommandContext, "output" | "readFile">,
 ): Promise<CertificateAuthority> {
   const [path, keyPath] = [`${directory}/ca.pem`, `${directory}/ca-key.pem`];
   const [certificate, key] = [readIfThere(path, readFile), readIfThere(keyPath, readFile)];
@@ -49,6 +49,7 @@ async function openCertificateAuthority(
   await mkdir(directory, { recursive: true });
   await place(keyPath, made.key, PRIVATE);
   await place(path, made.certificate, PUBLIC);
+  output.stderr(`Created a new CA in ${directory}. Existing nodes and clients do not trust it.\n`);
   return made;
 }
 

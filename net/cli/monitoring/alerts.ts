@@ -307,6 +307,14 @@ const RULES: readonly Alert[] = [
     whatToDo:
       "Renew the certificate, for example with walraft certs, and replace the files. No restart is needed.",
   },
+  {
+    name: "WalraftCertificateUnusable",
+    when: "walraft_certificate_unusable == 1",
+    lasts: "5m",
+    severity: "warning",
+    summary: "The TLS files of {{ $labels.instance }} would not work after a restart",
+    whatToDo: "Do not restart the node. Run walraft status for the reason, and correct the files.",
+  },
 ];
 
 /** Returns the rules as YAML. Strings are quoted as JSON, which is valid YAML. */

@@ -93,6 +93,8 @@ export interface ClusterInfo {
   readonly problems?: readonly { readonly kind: string; readonly message: string }[];
   /** The time until the responding node's first TLS certificate or issuer expires; negative afterward. */
   readonly certificateLeftMs?: number;
+  /** The names of the CAs that issued the responding node's `--raft-tls` certificate, and of the CAs that it trusts. */
+  readonly raftTls?: { readonly issuers: readonly string[]; readonly trusted: readonly string[] };
   /**
    * The state of the archive. It is absent if the cluster has no archive or if the token is limited to
    * specific databases.
@@ -249,9 +251,15 @@ export function toClusterInfo(value: unknown): ClusterInfo {
       : { refusedStatements: asArray(json.refused_statements).map(toRejectedStatement) }),
     ...(json.problems === undefined ? {} : { problems: asArray(json.problems).map(toProblem) }),
     ...(typeof json.certificate_left_ms === "number" ? { certificateLeftMs: json.certificate_left_ms } : {}),
+    ...(json.raft_tls === undefined ? {} : { raftTls: toRaftTls(json.raft_tls) }),
     ...(json.archive === undefined ? {} : { archive: toArchiveInfo(json.archive) }),
     members: asArray(json.members).map(toMemberInfo),
   };
+}
+
+function toRaftTls(value: unknown): NonNullable<ClusterInfo["raftTls"]> {
+  const { issuers, trusted } = asObject(value);
+  return { issuers: asArray(issuers).map(String), trusted: asArray(trusted).map(String) };
 }
 
 function toProblem(value: unknown): { kind: string; message: string } {

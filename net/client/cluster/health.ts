@@ -101,7 +101,11 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
       return [{ memberId: member.id, text }];
     }
     const trouble = troubleOf(member, response, cluster.leaderId !== undefined, url);
-    return [...ownProblems(response), ...trouble === undefined ? [] : [trouble]]
+    return [
+      ...ownProblems(response),
+      ...distrustOf(member.id, responses),
+      ...trouble === undefined ? [] : [trouble],
+    ]
       .map((text) => ({ memberId: member.id, text: `${describeMember(member)} ${text}` }));
   });
   const rejected = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
@@ -124,6 +128,26 @@ function ownProblems(response: ClusterInfo | string | undefined): string[] {
   const { problems = [], certificateLeftMs = Infinity } = response;
   const expired = `has an expired TLS certificate or CA, so new connections fail; ${RENEWAL_ADVICE}`;
   return [...problems.map(({ message }) => message), ...certificateLeftMs <= 0 ? [expired] : []];
+}
+
+/** Finds a certificate that other nodes would reject. Open connections hide this until a restart. */
+function distrustOf(memberId: number, responses: MemberResponses): string[] {
+  const tlsOf = (id: number): ClusterInfo["raftTls"] => {
+    const response = responses.get(id);
+    return typeof response === "object" ? response.raftTls : undefined;
+  };
+  const issuers = tlsOf(memberId)?.issuers;
+  if (issuers === undefined) return [];
+  const others = [...responses.keys()].filter((id) =>
+    id !== memberId && tlsOf(id)?.trusted.some((name) => issuers.includes(name)) === false
+  );
+  if (others.length === 0) return [];
+  return [
+    `has a certificate from ${JSON.stringify(issuers[0])}, which is not trusted by node ${
+      others.join(" or ")
+    }, ` +
+    "so new connections fail; restore the previous files, or put both CAs in every node's ca.pem",
+  ];
 }
 
 /** Returns a warning for each node whose certificate is still valid but expires soon. */

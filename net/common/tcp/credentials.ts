@@ -5,8 +5,10 @@ import { isDeepStrictEqual } from "node:util";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
-import { expiryMs } from "./certificate_expiry.ts";
+import { expiryMs, parseAll } from "./certificate_expiry.ts";
 import { withoutByteOrderMarks } from "../secret_file.ts";
+import { isPipeOrDevice } from "../special_files.ts";
+import { trialHandshake } from "./trial_handshake.ts";
 
 export interface TlsFiles {
   /** The file with this node's certificate and any intermediate certificates. */
@@ -14,6 +16,8 @@ export interface TlsFiles {
   readonly key: string;
   /** The file with the CA certificates used to verify the other side. */
   readonly authority?: string | undefined;
+  /** The CA file that other nodes verify the certificate with, if it also identifies this node to them. */
+  readonly peerAuthority?: string | undefined;
 }
 
 export interface TlsOptions {
@@ -31,6 +35,8 @@ export interface TlsOptions {
 
 /** The minimum interval between checks for changed files. */
 const CHECK_INTERVAL_MS = 1_000;
+/** Rejected files are tested again after this long, because a certificate may not have been valid yet. */
+const RETRY_INTERVAL_MS = 10_000;
 const DAY_MS = 86_400_000;
 /** Warnings start this long before a certificate expires. */
 const WARN_MS = 30 * DAY_MS;
@@ -48,6 +54,16 @@ export class CredentialFiles {
   #pems: PemStrings;
   #inUse: Credentials;
   #warnedMs = -Infinity;
+  /** Why the files are not in use. */
+  #problem: string | undefined;
+  #retryMs = Infinity;
+  /** Reloads run one at a time. This is the last one, and it never rejects. */
+  #reloading: Promise<void>;
+  /**
+   * Whether any version of the files has passed a trial handshake. Until then, there are no working credentials
+   * to protect, or the cluster's nodes trust only each other's issuers.
+   */
+  #hasPassedTrial = false;
 
   /** @throws NodeError bad_request when the files cannot be used */
   constructor(options: TlsOptions) {
@@ -55,29 +71,62 @@ export class CredentialFiles {
     this.#lookedMs = options.clock.nowMs();
     this.#pems = readPems(options.files);
     this.#inUse = openCredentials(options, this.#pems);
+    this.#reloading = trialProblem(options, this.#pems).then((problem) => {
+      this.#hasPassedTrial = problem === undefined;
+    });
     this.#warnInTime();
   }
 
+  /** The credentials in use, which a reload may be about to replace. */
   get current(): Credentials {
-    this.#look();
+    this.#look(CHECK_INTERVAL_MS);
     return this.#inUse;
   }
 
-  #look(): void {
-    const { clock, files, events } = this.#options;
+  /** Returns the credentials for a new connection, after any reload. */
+  async latest(): Promise<Credentials> {
+    this.#look(CHECK_INTERVAL_MS);
+    await this.#reloading;
+    return this.#inUse;
+  }
+
+  /** Reads the files now, and returns why a restarted node could not use them. */
+  async problem(): Promise<string | undefined> {
+    this.#look(0);
+    await this.#reloading;
+    return this.#problem;
+  }
+
+  #look(intervalMs: Milliseconds): void {
+    const { clock, files } = this.#options;
     const nowMs = clock.nowMs();
-    if (nowMs - this.#lookedMs < CHECK_INTERVAL_MS) return;
+    if (nowMs - this.#lookedMs < intervalMs) return;
     this.#lookedMs = nowMs;
-    const pems = readPems(files);
-    if (!isDeepStrictEqual(pems, this.#pems)) {
-      this.#pems = pems;
-      try {
-        this.#inUse = openCredentials(this.#options, pems);
-        this.#warnedMs = -Infinity;
-        events.event("certificate_changed", { file: files.certificate });
-      } catch (error) {
-        events.event("certificate_unusable", { error: (error as Error).message });
-      }
+    const hasPipe = Object.values(files).some((path) => path !== undefined && isPipeOrDevice(path));
+    const pems = hasPipe ? this.#pems : readPems(files);
+    if (isDeepStrictEqual(pems, this.#pems) && nowMs < this.#retryMs) return this.#warnInTime();
+    this.#pems = pems;
+    this.#retryMs = Infinity;
+    this.#reloading = this.#reloading.then(() => this.#reload(pems));
+  }
+
+  async #reload(pems: PemStrings): Promise<void> {
+    const { clock, files, events } = this.#options;
+    try {
+      const next = openCredentials(this.#options, pems);
+      checkSameName(this.#options, next, this.#inUse);
+      const problem = await trialProblem(this.#options, pems);
+      if (problem === undefined) this.#hasPassedTrial = true;
+      else if (this.#hasPassedTrial) throw problem;
+      this.#inUse = next;
+      this.#problem = undefined;
+      this.#warnedMs = -Infinity;
+      events.event("certificate_changed", { file: files.certificate });
+    } catch (cause) {
+      const error = (cause as Error).message;
+      if (error !== this.#problem) events.event("certificate_unusable", { error });
+      this.#problem = error;
+      this.#retryMs = clock.nowMs() + RETRY_INTERVAL_MS;
     }
     this.#warnInTime();
   }
@@ -112,9 +161,17 @@ export interface Credentials {
   readonly authority: X509Certificate | undefined;
   /** See `expiryMs`. */
   readonly expiresMs: Milliseconds;
+  readonly authorityNames: AuthorityNames;
 }
 
-function readPems({ certificate, key, authority }: TlsFiles): PemStrings {
+/** Distinguished names. A node can accept another only if it trusts one of that node's issuers. */
+export interface AuthorityNames {
+  /** The issuers of the certificate and of its intermediates. */
+  readonly issuers: string[];
+  readonly trusted: string[];
+}
+
+function readPems({ certificate, key, authority, peerAuthority }: TlsFiles): PemStrings {
   const read = (file: string): string | Error => {
     try {
       return withoutByteOrderMarks(readFileSync(file, "utf8"));
@@ -126,6 +183,7 @@ function readPems({ certificate, key, authority }: TlsFiles): PemStrings {
     certificate: read(certificate),
     key: read(key),
     authority: authority === undefined ? "" : read(authority),
+    peerAuthority: peerAuthority === undefined ? "" : read(peerAuthority),
   };
 }
 
@@ -161,11 +219,36 @@ function openCredentials(options: TlsOptions, pems: PemStrings): Credentials {
     certificate,
     authority,
     expiresMs: expiryMs(certificate, cert!, ca!),
+    authorityNames: {
+      issuers: parseAll(cert!).map(({ issuer }) => issuer ?? ""),
+      trusted: parseAll(ca!).map(({ subject }) => subject ?? ""),
+    },
   };
 }
 
+/** Returns the error for a certificate that other nodes with the same CA file would reject. */
+export async function trialProblem(
+  options: Pick<TlsOptions, "files" | "origins">,
+  { certificate, key, peerAuthority }: PemStrings = readPems(options.files),
+): Promise<NodeError | undefined> {
+  const file = options.files.peerAuthority;
+  if (file === undefined) return undefined;
+  const reason = peerAuthority instanceof Error
+    ? peerAuthority.message
+    : await trialHandshake({ cert: String(certificate), key: String(key), ca: peerAuthority }, file);
+  return reason === undefined ? undefined : unusable(options, "certificate", reason);
+}
+
+/** A reloaded certificate must keep its name, or peers would reject this node when it next reconnects. */
+function checkSameName(options: TlsOptions, next: Credentials, inUse: Credentials): void {
+  const name = next.certificate.toLegacyObject().subject?.CN;
+  const known = inUse.certificate.toLegacyObject().subject?.CN;
+  if (options.files.peerAuthority === undefined || name === known) return;
+  throw unusable(options, "certificate", `it belongs to ${name}, but this node is ${known}`);
+}
+
 function unusable(
-  { files, origins = ORIGINS }: TlsOptions,
+  { files, origins = ORIGINS }: Pick<TlsOptions, "files" | "origins">,
   name: keyof TlsFiles,
   reason: string,
 ): NodeError {

@@ -40,7 +40,7 @@ export class ServerTls {
    * @param stream a socket or a `BegunStream`
    */
   async accept(stream: ByteStream, { asksClient = false, alpn }: TlsDemands = {}): Promise<ByteStream> {
-    const { context: secureContext, authority } = this.#credentials.current;
+    const { context: secureContext, authority } = await this.#credentials.latest();
     const requestCert = asksClient && authority !== undefined;
     const encrypted = new EncryptedSocket(stream);
     const socket = await shakeHands(encrypted, {
@@ -68,5 +68,10 @@ export class ServerTls {
   /** Returns the time left before the current certificate expires. New connections use this certificate. */
   leftMs(): Milliseconds {
     return this.#credentials.leftMs();
+  }
+
+  /** Returns why a restarted node could not use the certificate files. */
+  problem(): Promise<string | undefined> {
+    return this.#credentials.problem();
   }
 }

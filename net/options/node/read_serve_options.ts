@@ -1,4 +1,5 @@
 /** Defines the options of `walraft serve` and validates their combinations. */
+import { resolve } from "node:path";
 import {
   formatHostPort,
   type HostPort,
@@ -6,6 +7,7 @@ import {
   isWildcard,
   parseHostPort,
 } from "../../common/host_port.ts";
+import type { TlsFiles } from "../../common/tcp/credentials.ts";
 import { OLD_SERVE_OPTIONS } from "../old_options.ts";
 import type { NodeTuning, ProtocolListener, ServeOptions } from "../../server/serve_options.ts";
 import { OptionReader } from "../option_reader.ts";
@@ -171,7 +173,7 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
   };
   const raftSecret = raftTls?.key ?? tuning.clusterSecrets[0];
   const http = parseHostPort(given.http, reader.origin("http"));
-  const tls = readServerTls(reader);
+  const tls = withPeerAuthority(readServerTls(reader), raftTls);
   const options: ServeOptions = {
     ...tuning,
     insecure: readInsecure({ ...tuning, tls }, http, checks),
@@ -208,6 +210,13 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
   const further = options.listeners.map((each) => [each.protocol, each] as const);
   checkListeners(new Map<string, HostPort>([["http", options.http], ...further]), options);
   return options;
+}
+
+/** If one certificate serves clients and peers, both kinds of listener must reject a bad renewal. */
+function withPeerAuthority(tls: TlsFiles | undefined, raftTls: TlsFiles | undefined): TlsFiles | undefined {
+  if (tls === undefined || raftTls === undefined) return tls;
+  const isShared = resolve(tls.certificate) === resolve(raftTls.certificate);
+  return isShared ? { ...tls, peerAuthority: raftTls.authority } : tls;
 }
 
 /**

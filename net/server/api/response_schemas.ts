@@ -351,12 +351,17 @@ export const Cluster = z.strictObject({
   })).optional(),
   /**
    * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints`, `clock`,
-   * `corruption`, `data_directory`, `fleet` and `other_cluster`.
+   * `corruption`, `data_directory`, `fleet`, `other_cluster` and `certificate`.
    * Omitted if the token is limited to specific databases.
    */
   problems: z.array(z.strictObject({ kind: z.string(), message: z.string() })).optional(),
   /** The time until the node's first TLS certificate or issuer expires; negative afterward. Omitted without TLS. */
   certificate_left_ms: z.number().optional(),
+  /**
+   * With `--raft-tls`, the names of the CAs that issued the node's certificate, and of the CAs that it trusts.
+   * Omitted if the token is limited to specific databases.
+   */
+  raft_tls: z.strictObject({ issuers: z.array(z.string()), trusted: z.array(z.string()) }).optional(),
   /** The archive status. Omitted if no archive is configured or the token is limited to specific databases. */
   archive: z.strictObject({
     url: z.string(),

@@ -3,6 +3,7 @@ import type { Metric } from "../../../core/service/cluster.ts";
 import type { RouteId } from "../api/route.ts";
 import { ClientMemory } from "../sessions/client_memory.ts";
 import type { PendingResponses } from "../sessions/pending_responses.ts";
+import type { AuthorityNames } from "../../common/tcp/credentials.ts";
 import type { ServerTls } from "../../common/tcp/server_tls.ts";
 import type { HttpExtension } from "./http_message.ts";
 
@@ -47,7 +48,8 @@ export class HttpMetrics {
   /** The requests that a serving process can handle itself, wherever they ran. `--processes auto` follows their rate. */
   ownRequests = 0;
   /** The certificates that this node presents to clients and peers. */
-  readonly certificates: Pick<ServerTls, "leftMs">[] = [];
+  readonly certificates: (Pick<ServerTls, "leftMs" | "problem"> & { authorityNames?: AuthorityNames })[] = [];
+  #hasUnusableCertificate = false;
   /** The memory held for this node's clients, across all protocols. */
   readonly memory: ClientMemory;
   /**
@@ -73,6 +75,14 @@ export class HttpMetrics {
   /** The time until the first certificate expires, or Infinity if there is none. */
   get certificateLeftMs(): number {
     return this.certificates.reduce((least, each) => Math.min(least, each.leftMs()), Infinity);
+  }
+
+  /** Reloads the certificates, and returns why a restarted node could not use their files. */
+  async checkCertificates(): Promise<string | undefined> {
+    const problems = await Promise.all(this.certificates.map((each) => each.problem()));
+    const problem = problems.findLast((each) => each !== undefined);
+    this.#hasUnusableCertificate = problem !== undefined;
+    return problem;
   }
 
   get responses(): PendingResponses {
@@ -155,6 +165,12 @@ export class HttpMetrics {
       "gauge",
       "Time until this node's first TLS certificate or issuer expires; +Inf if it has no certificate",
       this.certificateLeftMs / 1_000,
+    );
+    text += single(
+      "certificate_unusable",
+      "gauge",
+      "1 if this node's TLS files changed and would not work after a restart",
+      Number(this.#hasUnusableCertificate),
     );
     text += single(
       "write_parse_seconds_total",

@@ -18,20 +18,39 @@ import {
 import type { Output } from "../../api/validate.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
+import type { HttpMetrics } from "../metrics.ts";
 
 type MemberTrafficBody = ResponseBody<"Traffic">["members"][number];
 
 /** `GET /v1/cluster` */
 export async function cluster(exchange: Exchange): Promise<HttpResponse> {
   const status = await exchange.node.cluster();
+  const health = await healthFields(status, exchange.deps.metrics);
   const { certificateLeftMs } = exchange.deps.metrics;
   const { role, grants } = exchange.principal;
   if (role !== "client" || grants.some(({ right }) => right !== "call")) {
-    return exchange.respond(200, toClusterBody(status, certificateLeftMs));
+    return exchange.respond(200, { ...toClusterBody(status, certificateLeftMs), ...health });
   }
   // A call-only client needs the HTTP addresses for failover, but not the addresses that nodes use internally.
   const members = status.members.map((member) => ({ ...member, raftAddress: "" }));
   return exchange.respond(200, toClusterBody({ ...status, members }, certificateLeftMs));
+}
+
+/** Returns the node's problems and CAs, if the client may see them. */
+async function healthFields(
+  status: ClusterStatus,
+  metrics: HttpMetrics,
+): Promise<Pick<ResponseBody<"Cluster">, "problems" | "raft_tls">> {
+  if (status.problems === undefined) return {};
+  const problem = await metrics.checkCertificates();
+  const message = `would not work after a restart, and still uses its previous TLS files: ${problem}`;
+  return {
+    problems: [
+      ...status.problems.map(({ kind, message }) => ({ kind, message })),
+      ...problem === undefined ? [] : [{ kind: "certificate", message }],
+    ],
+    raft_tls: metrics.certificates.find((each) => each.authorityNames !== undefined)?.authorityNames,
+  };
 }
 
 /** `GET /v1/cluster/traffic` */
@@ -144,7 +163,6 @@ function toClusterBody(status: ClusterStatus, certificateLeftMs: Milliseconds): 
       ended_executors: rejected.endedExecutors,
       again_in_ms: Math.round(rejected.againInMs),
     })),
-    problems: status.problems?.map(({ kind, message }) => ({ kind, message })),
     certificate_left_ms: certificateLeftMs === Infinity ? undefined : certificateLeftMs,
     archive: status.archive && toArchiveBody(status.archive),
     members: status.members.map(toMemberBody),

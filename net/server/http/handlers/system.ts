@@ -29,6 +29,7 @@ export function ready(exchange: Exchange): HttpResponse {
 /** `GET /metrics` */
 export async function metrics(exchange: Exchange): Promise<HttpResponse> {
   const { metrics } = exchange.deps;
+  await metrics.checkCertificates();
   const all = [...await exchange.node.metrics(), ...await metrics.collect()];
   return {
     status: 200,

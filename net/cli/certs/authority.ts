@@ -1,4 +1,4 @@
-/** Creates X.509 certificates. This module and the X.509 library are loaded only by `walraft certs`. */
+/** Creates X.509 certificates. This module and the X.509 library are loaded only by `certs` and `init`. */
 import "reflect-metadata";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";

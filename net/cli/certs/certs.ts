@@ -13,6 +13,9 @@ export interface CertsOptions {
   readonly days: number;
 }
 
+/** Apple platforms reject server certificates that are valid for longer. */
+export const CERTIFICATE_DAYS = 825;
+
 export const CERTS = command({
   name: "certs",
   summary: "create TLS certificates for nodes and clients, signed by a private CA",
@@ -33,8 +36,7 @@ export const CERTS = command({
       kind: "integer",
       name: "days",
       value: "COUNT",
-      // Apple platforms reject server certificates that are valid for more than 825 days.
-      default: 825,
+      default: CERTIFICATE_DAYS,
       min: 1,
       max: 3_650,
       help: "validity period in days",

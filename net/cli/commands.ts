@@ -34,6 +34,8 @@ import { CREATE } from "./schema/create.ts";
 import { MIGRATE } from "./schema/migrate.ts";
 import { TYPES } from "./types/types.ts";
 import { SERVICE } from "./deployment/service.ts";
+import { INIT } from "./setup/init.ts";
+import { INSTALL } from "./setup/install.ts";
 import { SHELL } from "./shell/shell.ts";
 import { CHANGES } from "./tables/changes.ts";
 import { EXPORT } from "./tables/export.ts";
@@ -48,7 +50,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, VERIFY, RECOVER]],
   ["Several clusters:", [FLEET, MOVE]],
-  ["Deployment and monitoring:", [CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],
+  ["Deployment and monitoring:", [INIT, INSTALL, CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],
   ["Other commands:", [completionCommand(() => COMMANDS), VERSION]],
 ];
 

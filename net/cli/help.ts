@@ -57,7 +57,7 @@ const NODE_GROUPS: OptionGroups = [
 /** The options that a production node usually needs. They precede the other groups of `serve` and `service`. */
 const MAIN_GROUP = [
   "Main options:",
-  "data http raft join token-file raft-tls tls-cert tls-key archive archive-keep retain memory",
+  "host data http raft join token-file raft-tls tls-cert tls-key archive archive-keep retain memory",
 ] as const;
 
 /** Returns a command's options under their help headings. An option appears only in its first group. */

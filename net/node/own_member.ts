@@ -41,7 +41,7 @@ function announce(options: ServeOptions): ReturnType<typeof advertisedAddresses>
  * Tests whether a host is local by binding to it. With `ip_nonlocal_bind`, binding succeeds for nonlocal
  * addresses too, so the network interfaces are also checked.
  */
-function isOwnHost(hostname: string): boolean {
+export function isOwnHost(hostname: string): boolean {
   try {
     const listener = Deno.listen({ hostname, port: 0 });
     const address = listener.addr.hostname;

@@ -133,6 +133,8 @@ async function withBuiltFiles<T>(use: (directory: string) => Promise<T>): Promis
     await Deno.mkdir(`${directory}/program`);
     const { programName } = await bundleProgram(`${ROOT}main.ts`, `${directory}/program`);
     await Deno.writeTextFile(`${directory}/program/launch.json`, launchText(programName));
+    // `walraft install` repacks the program as a single executable.
+    await Deno.copyFile(`${ROOT}net/cli/packaging/stub.sh`, `${directory}/program/stub.sh`);
     return await use(directory);
   } finally {
     await Deno.remove(directory, { recursive: true });

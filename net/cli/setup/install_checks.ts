@@ -1,0 +1,96 @@
+/** Finds the reasons why an installed node would not start, or would start without its data. */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { messageOf } from "../../../core/base/thrown.ts";
+import { NODE_IDENTITY_PATH } from "../../../core/log/node_identity.ts";
+import { readAwsSettings } from "../../common/object_stores/s3/aws_settings.ts";
+import { parseAll } from "../../common/tcp/certificate_expiry.ts";
+import { listen } from "../../common/tcp/listen.ts";
+import type { ServeOptions } from "../../server/serve_options.ts";
+import { shellQuote } from "../backup/shell_word.ts";
+import { readIfExists } from "../certs/placed_files.ts";
+import type { InstalledNode } from "./installed_node.ts";
+import { type Machine, NOT_FOUND } from "./machine.ts";
+import { CONFIG_FILE, KEYS_FILE, LOCAL_DATA, readJsonObject } from "./node_directory.ts";
+
+export async function systemProblems(machine: Machine, source: string): Promise<string[]> {
+  const instead = `run the node with: cd ${shellQuote(source)} && walraft serve --config ${CONFIG_FILE}`;
+  if (!existsSync(`${machine.root}/run/systemd/system`)) {
+    return [`This machine does not run systemd; ${instead}`];
+  }
+  if ((await machine.run("id", "-u")).text !== "0") return [`Installing needs root; use sudo, or ${instead}`];
+  const problems: string[] = [];
+  // The executable unpacks itself with the last two.
+  for (const program of ["getent", "useradd", "runuser", "tar", "gzip"]) {
+    const { code } = await machine.run(program, "--help");
+    if (code === NOT_FOUND) problems.push(`The program ${program} is missing; install it`);
+  }
+  return problems;
+}
+
+/** @param unit the installed unit, which may have been set up by hand */
+export function dataProblems(node: InstalledNode, unit: string): string[] {
+  const { source, configDirectory, certificateName, service: { node: { dataDirectory } } } = node;
+  const installed = readJsonObject(join(configDirectory, CONFIG_FILE));
+  const previous = (option: string): string | undefined => {
+    const [, quoted, bare] = new RegExp(`"--${option}=([^"]+)"| --${option}[= ](\\S+)`).exec(unit) ?? [];
+    return quoted ?? bare ?? installed?.[option]?.toString();
+  };
+  const hasData = (directory: string | undefined): boolean =>
+    directory !== undefined && existsSync(join(directory, NODE_IDENTITY_PATH));
+  // The next step for most users is to delete the source directory.
+  const local = join(source, LOCAL_DATA);
+  const abandoned = [local, ...hasData(dataDirectory) ? [] : [previous("data")]].find(hasData);
+  if (abandoned !== undefined && resolve(abandoned) !== resolve(dataDirectory)) {
+    return [
+      `${abandoned} holds a node's data, but the service would use ${dataDirectory}; stop that node, and move its data`,
+    ];
+  }
+  const certificate = readIfExists(join(previous("raft-tls") ?? configDirectory, "cert.pem"));
+  const owner = parseAll(certificate ?? "")[0]?.toLegacyObject().subject?.CN;
+  if (!hasData(dataDirectory) || owner === undefined || owner === certificateName) return [];
+  return [
+    `${dataDirectory} holds the data of ${owner}, but ${source} is for another node; ` +
+    `install ${owner} here, or stop it and move its data away`,
+  ];
+}
+
+export function portProblems({ http, raft, listeners }: ServeOptions): string[] {
+  const addresses = [
+    ["http", http],
+    ["raft", raft],
+    ...listeners.map((each) => ["listen", each] as const),
+  ] as const;
+  return addresses.flatMap(([option, { host, port }]) => {
+    try {
+      listen(host, port, `"${option}" in ${CONFIG_FILE}`).close();
+      return [];
+    } catch (error) {
+      return [messageOf(error)];
+    }
+  });
+}
+
+/** Checks that the service will find credentials for its bucket. The store is not contacted. */
+export function bucketProblems(
+  { source, configDirectory, files, service }: InstalledNode,
+  home: string,
+): string[] {
+  if (!service.hasBucket) return [];
+  const path = join(configDirectory, KEYS_FILE);
+  const variables = new Map([["HOME", home]]);
+  for (const line of (files.get(path) ?? readIfExists(path) ?? "").split("\n")) {
+    if (/^\s*export\s/.test(line)) {
+      return [`systemd ignores the "export" lines in ${KEYS_FILE}; write NAME=VALUE`];
+    }
+    const [, name, , value = ""] = /^[ \t]*(\w+)\s*=\s*(["']?)(.*?)\2\s*$/.exec(line) ?? [];
+    if (name !== undefined) variables.set(name, value);
+  }
+  try {
+    const allowsInstanceRole = service.node.archiveInstanceRole;
+    readAwsSettings({ variable: (name) => variables.get(name), readFile: readIfExists, allowsInstanceRole });
+    return [];
+  } catch (error) {
+    return [`Cannot use the bucket with the variables in ${join(source, KEYS_FILE)}: ${messageOf(error)}`];
+  }
+}

@@ -1,0 +1,53 @@
+/** The layout of a node's directory, which `init` writes and `install` reads. */
+import { join, resolve } from "node:path";
+import { messageOf } from "../../../core/base/thrown.ts";
+import { UsageError } from "../../common/usage_error.ts";
+import { SERVE_OPTIONS } from "../../options/node/read_serve_options.ts";
+import { readIfExists } from "../certs/placed_files.ts";
+
+export const CONFIG_FILE = "walraft.json";
+export const KEYS_FILE = "archive.env";
+/** The default data directory, which `install` replaces with the system's. */
+export const LOCAL_DATA = "data";
+export const CERTIFICATE_FILES: readonly string[] = ["ca.pem", "key.pem", "cert.pem"];
+
+export const FILE_OPTIONS: readonly string[] = SERVE_OPTIONS
+  .filter((spec) => "value" in spec && spec.value === "FILE").map(({ name }) => name);
+/** The options whose value is a bucket or a directory. */
+export const STORE_OPTIONS: readonly string[] = ["archive", "fleet"];
+
+export type Config = Record<string, unknown>;
+
+export function readJsonObject(path: string): Config | undefined {
+  const text = readIfExists(path);
+  if (text === undefined) return undefined;
+  try {
+    const value: unknown = JSON.parse(text);
+    if (value instanceof Object && !Array.isArray(value)) return value as Config;
+    throw new Error("it must contain one JSON object");
+  } catch (cause) {
+    throw new UsageError(`Cannot parse ${path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+export function jsonText(value: object): string {
+  return `${JSON.stringify(value, null, 2)}\n`;
+}
+
+/** Returns the paths of the files that a node with this configuration reads. */
+export function filesOf(config: Config): string[] {
+  const directory = config["raft-tls"];
+  return [
+    ...typeof directory === "string" ? CERTIFICATE_FILES.map((name) => join(directory, name)) : [],
+    ...FILE_OPTIONS.map((name) => config[name]).filter((path) => typeof path === "string"),
+  ];
+}
+
+/** Returns a configuration whose files are found from any working directory. */
+export function withFilesIn(directory: string, config: Config): Config {
+  const names = ["raft-tls", ...FILE_OPTIONS].filter((name) => typeof config[name] === "string");
+  return {
+    ...config,
+    ...Object.fromEntries(names.map((name) => [name, resolve(directory, config[name] as string)])),
+  };
+}

@@ -125,11 +125,6 @@ export class CallRunner {
     return this.#seenIndex;
   }
 
-  /** Whether a call may succeed with a newer token after an `unauthorized` error. */
-  get refreshesToken(): boolean {
-    return typeof this.#options.token === "function";
-  }
-
   /** The highest log index seen in a database's cluster. */
   seenIndexOf(database: string): number {
     const { routes } = this.router;

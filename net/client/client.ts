@@ -1,8 +1,9 @@
 import { inRange, type NameRange } from "../../core/base/names/name_range.ts";
-import { oneOf, positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
+import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { DATE_FORMATS } from "./values/dates.ts";
 import type { CallReport } from "./call_reports.ts";
 import { checkOptions } from "./values/method_options.ts";
+import { validOrIgnored } from "./values/option_checks.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { CallRunner, type Pin } from "./calls/call_runner.ts";
 import type { TokenFunction } from "./calls/call_token.ts";
@@ -162,10 +163,10 @@ export function clientDeps(
     timeoutMs: positive("timeoutMs", options.timeoutMs ?? DEFAULTS.timeoutMs),
     idempotencyKeys: options.idempotencyKeys ?? true,
     level: options.level,
-    integers: oneOf("integers", options.integers, ["number", "bigint"]),
-    dates: oneOf("dates", options.dates, DATE_FORMATS),
-    onCall: options.onCall,
-    reportParams: options.reportParams,
+    integers: validOrIgnored("connect", "integers", options.integers, ["number", "bigint"]),
+    dates: validOrIgnored("connect", "dates", options.dates, DATE_FORMATS),
+    onCall: validOrIgnored("connect", "onCall", options.onCall, "function"),
+    reportParams: validOrIgnored("connect", "reportParams", options.reportParams, [true, false]),
   };
   return { topology, runner, defaults };
 }

@@ -399,12 +399,9 @@ export class Database {
    */
   begin(options: BeginOptions = {}): Promise<ExplicitTransaction> {
     return Promise.resolve().then(() => {
-      knownOptions("begin", options, ["mode", "timeoutMs", "signal", "guard", "integers"], [
-        "asOf",
-        "dryRun",
-        "idempotencyKey",
-        "readOnly",
-      ]);
+      const known = ["mode", "timeoutMs", "signal", "guard", "integers"];
+      const unsupported = ["asOf", "dryRun", "idempotencyKey", "readOnly"];
+      knownOptions("begin", options, known, unsupported, undefined, ["integers"]);
       return new ExplicitTransaction(streamOptions(this[QUERY_TARGET], options), options.mode);
     });
   }

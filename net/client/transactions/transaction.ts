@@ -20,6 +20,7 @@ import { type Runtime, webRuntime } from "../calls/runtime.ts";
 import { type RowStream, rowStream } from "../streams/row_stream.ts";
 import { transactionBatches } from "../streams/transaction_batches.ts";
 import { checkOptions } from "../values/method_options.ts";
+import { validOrIgnored } from "../values/option_checks.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
 import { type HranaResult, type HranaStatement, toStatementResult } from "./hrana_values.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
@@ -108,7 +109,8 @@ export class Transaction {
     params?: AfterText<Given, Row, Omit<TransactionCallOptions, "rows">, _Format>,
     options?: Omit<TransactionCallOptions, "rows">,
   ): Promise<Row | undefined> {
-    return (await this.run<Row, Given>(text, params, options)).rows[0];
+    // An options object that is shared with other calls may ask for arrays.
+    return (await this.run<Row, Given>(text, params, options && { ...options, rows: "objects" })).rows[0];
   }
 
   /** Like `Database.stream`. Once the transaction has written or taken the write lock, the whole result is fetched. */
@@ -179,7 +181,11 @@ export class Transaction {
   ): Promise<{ readonly results: StatementResult<Row>[] }> {
     checkOptions("tx.batch", options);
     const { defaults } = this.#settings;
-    const foreignKeys = oneOf("foreignKeys", options.foreignKeys, ["on", "off", "unchecked"]);
+    const modes = ["on", "off", "unchecked"] as const;
+    // Ignoring a value that asks for the default cannot cascade a delete by mistake.
+    const foreignKeys = /^(?:true|1|on)$/i.test(String(options.foreignKeys))
+      ? validOrIgnored("tx.batch", "foreignKeys", options.foreignKeys, modes)
+      : oneOf("foreignKeys", options.foreignKeys, modes);
     const list = statements.map((each) => toStatement(defaults, each));
     return list.length === 0
       ? { results: [] }

@@ -1,4 +1,5 @@
-import { deepStrictEqual, equal, match, rejects, throws } from "node:assert/strict";
+import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { connect } from "../mod.ts";
 import { local } from "../procedures/local/local.ts";
 import { misnumberedWarning } from "./numbered_names.ts";
 import { sql } from "./sql_tag.ts";
@@ -67,7 +68,40 @@ Deno.test("a Date is stored as SQLite's own functions would store it", async () 
   const db = local();
   await rejects(db.query("SELECT ?", [new Date()]), /client option dates/);
   db.close();
-  throws(() => local({}, ":memory:", { dates: "unix" as "iso" }), /one of iso, sqlite/);
+});
+
+Deno.test("options that release 0.8.0 ignored without harm cause a warning", async () => {
+  using cleanup = new DisposableStack();
+  const warnings: string[] = [];
+  cleanup.adopt(console.warn, (warn) => void (console.warn = warn));
+  console.warn = (text) => warnings.push(text);
+  const assertWarned = (name: string): void =>
+    match(warnings.splice(0).join(), new RegExp(`ignore.*"${name}"`));
+
+  const options = { integers: "string", dates: "unix", onCall: 1, reportParams: "yes" };
+  for (const [name, value] of Object.entries({ ...options, integer: "bigint", date: "iso", on_call: 1 })) {
+    connect("127.0.0.1:1", { [name]: value });
+    assertWarned(name);
+  }
+  connect("127.0.0.1:1", { dates: "iso", integers: null, reportParams: false, data: 1 } as never);
+  deepStrictEqual(warnings, []);
+
+  const db = cleanup.adopt(local({}, ":memory:", options as never), (db) => db.close());
+  await rejects(db.query("SELECT ?", [new Date()]), /client option dates/);
+  await (await db.begin({ integer: "bigint" } as never)).rollback();
+  assertWarned("integer");
+  await db.transaction(async (tx) => {
+    assertWarned("integer");
+    await tx.execute("CREATE TABLE t (a)", [], { idempotency_key: "k" } as never);
+    assertWarned("idempotency_key");
+    await tx.batch(["INSERT INTO t VALUES (1)"], { foreignKeys: true } as never);
+    assertWarned("foreignKeys");
+    deepStrictEqual(await tx.first("SELECT a FROM t", [], { rows: "arrays" } as never), { a: 1 });
+    // Ignoring these would read or delete the wrong rows.
+    await rejects(tx.first("SELECT a FROM t", [], { asOf: 1 } as never), /does not support/);
+    await rejects(tx.batch(["DELETE FROM t"], { foreignKeys: false } as never), /must be one of/);
+  }, { integer: "bigint" } as never);
+  deepStrictEqual(warnings, []);
 });
 
 Deno.test("a numbered name causes a warning exactly if SQLite binds another value to it", async () => {

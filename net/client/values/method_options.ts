@@ -3,7 +3,7 @@
  * a call's result are checked. Misspelling another option, such as `timeoutMs`, cannot produce a wrong
  * result.
  */
-import { rejectMisspelled } from "./option_checks.ts";
+import { rejectMisspelled, warnMisspelled } from "./option_checks.ts";
 
 const ROWS = ["rows", "integers"];
 const READ = ["maxAgeMs", "asOf"];
@@ -15,9 +15,16 @@ const MEMBER = ["role", "weight", "failureDomain"];
  */
 const DRY_RUN = ["dryRun"];
 
-/** Maps each method to its own options and to the unsupported options that it must reject. */
+/** A method's own options, the unsupported ones that it rejects, and own options whose misspelling only warns. */
+type MethodOptions = readonly [known: string[], unsupported?: string[], lenient?: string[]];
+
 const METHODS = {
-  connect: [["idempotencyKeys", "discover", "prerender"]],
+  connect: [["idempotencyKeys", "discover", "prerender"], [], [
+    "integers",
+    "dates",
+    "onCall",
+    "reportParams",
+  ]],
   query: [[...ROWS, ...READ]],
   live: [ROWS, READ],
   watch: [["onError"]],
@@ -27,7 +34,7 @@ const METHODS = {
   queue: [WRITE],
   outcome: [ROWS],
   module: [[...READ, "idempotencyKey"], DRY_RUN],
-  transaction: [["guard", "integers"], ["dryRun", "asOf", "idempotencyKey"]],
+  transaction: [["guard"], ["dryRun", "asOf", "idempotencyKey"], ["integers"]],
   "tx.run": [[...ROWS, "guard"], ["dryRun", "asOf", "idempotencyKey"]],
   "tx.batch": [[...ROWS, "guard", "foreignKeys"], ["dryRun", "asOf", "idempotencyKey"]],
   "tx.module": [[], ["dryRun", "asOf"]],
@@ -53,10 +60,11 @@ const METHODS = {
   createToken: [["role", "grants", "lifetimeMs", "note"], ["expires", "expiresAt", "expiresIn", "ttlMs"]],
   setCompatibility: [["mysqlDialect", "mysqlSqlMode", "libsqlUniqueCode", "release", "mysqlUnmarkedTables"]],
   setQuota: [["sizeBytes", "writesPerSecond", "executorPercent"]],
-} satisfies { readonly [method: string]: readonly [string[], string[]?] };
+} satisfies { readonly [method: string]: MethodOptions };
 
 /** @throws WalraftError invalid_argument for a misspelled or unsupported option */
 export function checkOptions(method: keyof typeof METHODS, options: object): void {
-  const [known, unsupported]: readonly [string[], string[]?] = METHODS[method];
+  const [known, unsupported, lenient]: MethodOptions = METHODS[method];
   rejectMisspelled(method, options, known, unsupported);
+  if (lenient !== undefined) warnMisspelled(method, options, lenient);
 }

@@ -25,6 +25,7 @@ const SHARED = ["signal", "timeoutMs"];
  *
  * @param call names the method in messages
  * @param unsupported see `isMistake`
+ * @param lenient the known options whose misspelling causes only a warning
  * @throws WalraftError invalid_argument
  */
 export function knownOptions(
@@ -33,6 +34,7 @@ export function knownOptions(
   known: readonly string[],
   unsupported: readonly string[] = [],
   warn: (warning: string) => void = warnOnce,
+  lenient: readonly string[] = [],
 ): object {
   if (typeof options !== "object" || options === null || options instanceof Date) {
     throw invalidArgument(
@@ -41,12 +43,13 @@ export function knownOptions(
   }
   const entries = Object.entries(options).filter(([, value]) => value !== undefined);
   const given = entries.map(([name]) => name);
+  const strict = known.filter((name) => !lenient.includes(name));
   for (const name of given) {
     if (known.includes(name) || SHARED.includes(name)) continue;
     const problem = `unknown option ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))}; ${
       suggestName(name, known)
     }`;
-    if (isMistake(name, given, known, unsupported)) throw invalidArgument(`Cannot call ${call}: ${problem}`);
+    if (isMistake(name, given, strict, unsupported)) throw invalidArgument(`Cannot call ${call}: ${problem}`);
     warn(`${call} ignores the ${problem}`);
   }
   return Object.fromEntries(entries.filter(([name]) => known.includes(name)));
@@ -81,6 +84,34 @@ export function rejectMisspelled(
     if ((options as { readonly [name: string]: unknown })[meant] !== undefined) continue;
     throw invalidArgument(`Cannot call ${call}: unknown option "${name}"; did you mean "${meant}"?`);
   }
+}
+
+/** Warns about a misspelling of an option that protects no data, and that earlier releases did not have. */
+export function warnMisspelled(call: string, options: object, known: readonly string[]): void {
+  for (const [name, value] of Object.entries(options ?? {})) {
+    if (value === undefined || value === null || known.includes(name)) continue;
+    const meant = closestName(name, known, typosMax);
+    if (meant !== undefined) {
+      warnOnce(`${call} ignores the unknown option "${name}"; did you mean "${meant}"?`);
+    }
+  }
+}
+
+/**
+ * Returns an option's value if it is valid. Otherwise, it only warns, because earlier releases ignored the option.
+ * @param allowed the valid values, or their type
+ */
+export function validOrIgnored<Value>(
+  call: string,
+  name: string,
+  value: Value | undefined,
+  allowed: readonly Value[] | "function",
+): Value | undefined {
+  if (value === undefined || value === null) return undefined;
+  if (allowed === "function" ? typeof value === "function" : allowed.includes(value)) return value;
+  const expected = allowed === "function" ? "a function" : `one of ${allowed.join(", ")}`;
+  warnOnce(`${call} ignores the option "${name}": it must be ${expected}`);
+  return undefined;
 }
 
 /**

@@ -113,6 +113,11 @@ function readInitOptions(reader: OptionReader): InitOptions {
       config[name] = name;
     } else config[name] = configValue(option);
   }
+  if (files.has("tls-cert") !== files.has("tls-key")) {
+    throw new UsageError(
+      "Specify both --tls-cert and --tls-key, or omit them to use each node's own certificate",
+    );
+  }
   return { directory, hosts: readHosts(reader), config, files, token, ignored };
 }
 

@@ -128,7 +128,7 @@ function selectTables(
     throw new NodeError(
       "not_found",
       `Cannot read changes of ${missing}: there is no such table in the change feed, ` +
-        "which excludes views, virtual tables and system tables",
+        "which excludes views, virtual tables and system tables, and tables that need an application's own functions or collations",
       { field: "table" },
     );
   }

@@ -1,3 +1,4 @@
+import { NodeError } from "../../base/errors.ts";
 import type { PageNumber } from "../../base/ids.ts";
 import { COLLATIONS } from "../diff/cell_order.ts";
 import { type ComparedDatabase, folded, type KeyColumn } from "../diff/compared_database.ts";
@@ -23,11 +24,13 @@ export interface FeedTable {
 const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
 /** A value of the `hidden` column in `PRAGMA table_xinfo`. Records omit such columns. */
 const VIRTUAL_COLUMN = 2;
+const NEEDS_APPLICATION = /unknown function|no such (?:function|collation)/;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
  * Returns the user's ordinary tables in root page order. It omits the tables whose rows SQL cannot look up:
- * those with a custom collation in the key, and those whose columns hide every name of a rowid that is needed.
+ * those with a custom collation in the key or an unknown function in a virtual column, and those whose columns
+ * hide every name of a rowid that is needed.
  */
 export function feedTables(database: ComparedDatabase, file: BtreeFile): FeedTable[] {
   const roots = new Map<string, PageNumber>();
@@ -45,12 +48,24 @@ export function feedTables(database: ComparedDatabase, file: BtreeFile): FeedTab
         : ROWID_NAMES.find((alias) => !columns.some((column) => folded(column) === alias));
       if (key.some(({ collation }) => !COLLATIONS.has(collation))) return [];
       if (hasRowids && rowidName === undefined && (key.length === 0 || keyMayBeNull)) return [];
+      if (!isSelectable(database, name, sql)) return [];
       const table = { name, sql, root, hasRowids, columns, rowidName };
       if (keyIsRowid) return [{ ...table, key: [], keyPositions: [] }];
       const stored = hasRowids && key.length > 0 ? storedColumns(database, name) : undefined;
       return [{ ...table, key, keyPositions: key.map((column, at) => stored?.indexOf(column.name) ?? at) }];
     })
     .sort((a, b) => a.root - b.root);
+}
+
+function isSelectable(database: ComparedDatabase, table: string, definition: string): boolean {
+  // Every generated column has this keyword.
+  if (!/\bAS\b/i.test(definition)) return true;
+  try {
+    return database.read(`SELECT * FROM main.${quoted(table)}`, () => true);
+  } catch (error) {
+    if (error instanceof NodeError && NEEDS_APPLICATION.test(error.message)) return false;
+    throw error;
+  }
 }
 
 function storedColumns(database: ComparedDatabase, table: string): string[] {

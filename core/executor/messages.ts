@@ -314,6 +314,7 @@ export interface LackingCode {
 export interface WriteResults {
   readonly kind: "write_results";
   readonly dropEffects?: readonly DropEffect[] | undefined;
+  readonly rebuiltIndexes?: readonly string[] | undefined;
   readonly tallies?: readonly Tally[] | undefined;
   readonly jobId: number;
   readonly databaseId: DatabaseId;
@@ -356,6 +357,7 @@ export interface WriteResults {
 export interface TransactionResults {
   readonly kind: "transaction_results";
   readonly dropEffects?: readonly DropEffect[] | undefined;
+  readonly rebuiltIndexes?: readonly string[] | undefined;
   readonly tallies?: readonly Tally[] | undefined;
   readonly jobId: number;
   readonly databaseId: DatabaseId;

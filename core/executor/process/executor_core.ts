@@ -474,6 +474,7 @@ export class ExecutorCore {
         unreserved,
         lackingCode,
         tallies,
+        rebuiltIndexes: batch.rebuiltIndexes,
         runMs,
         cpuMs,
         diedAt,

@@ -83,6 +83,7 @@ type BatchResults =
     | "lackingCode"
     | "tallies"
     | "dropEffects"
+    | "rebuiltIndexes"
   >
   & {
     /** The results before packing. */
@@ -224,6 +225,7 @@ export class OpenWriters {
       systemTables: batch.systemTables,
       unreserved: batch.unreserved,
       dropEffects: batch.dropEffects,
+      rebuiltIndexes: batch.rebuiltIndexes,
       lackingCode,
     };
   }

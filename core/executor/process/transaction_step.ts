@@ -19,6 +19,7 @@ export type StepResults = Pick<
   | "wallMs"
   | "tallies"
   | "dropEffects"
+  | "rebuiltIndexes"
 >;
 
 export type Encoded = Pick<StepResults, "bodies" | "parts">;
@@ -68,6 +69,7 @@ export function runTransactionStep(
       systemTables: committed.systemTables,
       unreserved: committed.unreserved,
       dropEffects: committed.dropEffects,
+      rebuiltIndexes: committed.rebuiltIndexes,
       died: false,
       wallMs,
       tallies,

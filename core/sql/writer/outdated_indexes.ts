@@ -34,12 +34,12 @@ function computedIndexes(session: SqlSession): string[] {
  * Rebuilds the computed indexes one at a time.
  *
  * @param run runs a statement under the request's time limit
- * @returns the number of indexes rebuilt
+ * @returns the names of the indexes
  */
-export function rebuildIndexes(session: SqlSession, run: (sql: string) => unknown): number {
+export function rebuildIndexes(session: SqlSession, run: (sql: string) => unknown): string[] {
   const names = computedIndexes(session);
   for (const name of names) run(`REINDEX "${name.replaceAll('"', '""')}"`);
-  return names.length;
+  return names;
 }
 
 /** Whether the database has computed indexes and its page 1 was last written by a different SQLite version. */
@@ -51,10 +51,12 @@ export function hasForeignIndexes(session: SqlSession, writtenBy: number): boole
 /**
  * Rebuilds the computed indexes if a different SQLite version last wrote page 1. Page 1 is then rewritten, so
  * that it records the current SQLite version.
+ * @returns the names of the rebuilt indexes
  */
-export function reindexIfOutdated(session: SqlSession, writtenBy: number): void {
-  if (!hasForeignIndexes(session, writtenBy)) return;
-  rebuildIndexes(session, (sql) => session.internal(sql));
+export function reindexIfOutdated(session: SqlSession, writtenBy: number): string[] {
+  if (!hasForeignIndexes(session, writtenBy)) return [];
+  const names = rebuildIndexes(session, (sql) => session.internal(sql));
   const version = session.internal("PRAGMA user_version", [], (row) => Number(row.columnInteger(0))) ?? 0;
   session.internal(`PRAGMA user_version = ${version}`);
+  return names;
 }

@@ -35,6 +35,8 @@ const MSGPACK_FIXED_MAP = 0x80;
 
 /** Runs each request as an atomic transaction, or runs an interactive transaction one statement at a time. */
 export class WriteRunner {
+  /** The indexes of the latest automatic rebuild, until the session reports them or rolls them back. */
+  rebuiltIndexes: readonly string[] | undefined;
   readonly #session: SqlSession;
   readonly #wal: WalMemory;
   readonly #keys: IdempotencyStore;
@@ -147,7 +149,7 @@ export class WriteRunner {
       return run();
     } catch (error) {
       if (!isOutdatedIndexError(error) || this.#session.connection.failure !== undefined) throw error;
-      rebuildIndexes(this.#session, reindex);
+      this.rebuiltIndexes = rebuildIndexes(this.#session, reindex);
       return run();
     }
   }

@@ -131,11 +131,13 @@ export interface WriteBatch {
   readonly unreserved?: UnreservedRowids | undefined;
   /** Present only if a committed DROP TABLE needs a warning. */
   readonly dropEffects?: readonly DropEffect[] | undefined;
+  /** Present only if indexes were rebuilt automatically. */
+  readonly rebuiltIndexes?: readonly string[] | undefined;
 }
 
 export type Changes = Pick<
   WriteBatch,
-  "pages" | "spilled" | "pageCount" | "systemTables" | "unreserved" | "dropEffects"
+  "pages" | "spilled" | "pageCount" | "systemTables" | "unreserved" | "dropEffects" | "rebuiltIndexes"
 >;
 
 /**
@@ -373,12 +375,15 @@ export class WriterSession {
     const { pageCount } = wal;
     const dropEffects = this.#dropEffects;
     this.#dropEffects = undefined;
+    const rebuiltIndexes = this.#runner.rebuiltIndexes?.length ? this.#runner.rebuiltIndexes : undefined;
+    this.#runner.rebuiltIndexes = undefined;
     if (wal.hasSpilledCommit) {
-      return { systemTables, dropEffects, pages: [], spilled: wal.spilledPages(), pageCount };
+      return { systemTables, dropEffects, rebuiltIndexes, pages: [], spilled: wal.spilledPages(), pageCount };
     }
     return {
       systemTables,
       dropEffects,
+      rebuiltIndexes,
       unreserved: rowids.unreserved,
       pages: this.#files.takePages(batchNumber),
       pageCount,
@@ -395,7 +400,7 @@ export class WriterSession {
     const version = this.#foreignVersion;
     if (version === undefined || this.#session.isDead) return true;
     try {
-      this.#session.guard(() => reindexIfOutdated(this.#session, version));
+      this.#runner.rebuiltIndexes = this.#session.guard(() => reindexIfOutdated(this.#session, version));
       return true;
     } catch {
       return false;
@@ -485,6 +490,7 @@ export class WriterSession {
 
   /** @throws NodeError, in which case the session is dead */
   rollBackTransaction(): void {
+    this.#runner.rebuiltIndexes = undefined;
     this.#session.guard(() => this.#runner.rollBack());
   }
 

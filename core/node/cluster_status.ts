@@ -15,9 +15,13 @@ export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus>
   const { calls, group: { admin, driver, known, reads, options: { raft, store } } } = member;
   const { clusterId, nodeId, reserve, clock, tickMs, retainMs } = member.options;
   let members = admin.members();
+  let mounts = member.group.mounts.list();
   if (driver.role !== "leader" && driver.leader !== 0) {
     const deadlineMs = clock.nowMs() + ASK_TICKS_MAX * tickMs;
+    const hasMounts = !member.group.versions.lacks(driver.leader, "mounts");
+    const listing = hasMounts ? calls.atLeader("mount_list", {}, deadlineMs).catch(() => []) : [];
     members = await calls.atLeader("members", {}, deadlineMs).catch(() => members);
+    mounts = await listing;
   }
   return {
     clusterId,
@@ -33,6 +37,7 @@ export async function clusterStatus(member: NodeRuntime): Promise<ClusterStatus>
     retainMs,
     changing: raft.status().membershipPending,
     refusedStatements: member.quarantine.rejected(),
+    ...mounts.length > 0 && { mounts },
     problems: [...member.group.health.problems, ...fleetProblems(member.group)],
     archive: member.group.archive.status,
     members,

@@ -88,6 +88,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
     ...healthMetrics(runtime),
     ...storageMetrics(group),
+    mountMetric(group),
     ...resourceMetrics(runtime),
     ...latencyMetrics(runtime),
     ...consumerMetrics(group),
@@ -405,4 +406,10 @@ function writeMetrics(stages: StageTotals): Metric[] {
       counter(`write_${name}_seconds_total`, `Time that writes spent ${help}`, stages[total] / 1_000)
     ),
   ];
+}
+
+function mountMetric({ mounts }: Group): Metric {
+  const help = "1 for each mounted database, with the labels database and owner; only on the leader";
+  const labels = mounts.list().map(({ database, holder }) => ({ database, owner: holder }));
+  return { ...gauge("mount_owner", help, 1), labels };
 }

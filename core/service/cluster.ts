@@ -3,6 +3,7 @@ import type { DiskUsage } from "../base/resources/disk_usage.ts";
 import type { RefusedStatement } from "../executor/scheduling/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
 import type { MemberAddresses, MemberPreferences, MemberTraits } from "../raft/membership.ts";
+import type { MountStatus } from "./mounts.ts";
 
 /** Cluster status and administration. */
 export interface Cluster {
@@ -132,6 +133,8 @@ export interface ClusterStatus {
   readonly retainMs?: Milliseconds;
   /** The statements that are quarantined because they crashed executors. Omitted only in protocol tests. */
   readonly refusedStatements?: readonly RefusedStatement[];
+  /** Omitted if there are none, or if the leader does not respond. */
+  readonly mounts?: readonly MountStatus[];
   /** The responding node's problems. Omitted if the client may not see them. */
   readonly problems?: readonly Problem[] | undefined;
   /** Omitted if archiving is disabled. */
@@ -186,6 +189,8 @@ export interface Metric {
   readonly value: number;
   /** A histogram's cumulative counts. The last bound is Infinity. */
   readonly buckets?: readonly (readonly [bound: number, count: number])[];
+  /** If set, the metric has one sample of `value` for each set of labels. */
+  readonly labels?: readonly Readonly<Record<string, string>>[];
 }
 
 /**

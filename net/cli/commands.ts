@@ -8,6 +8,7 @@ import { QUOTA } from "./admin/quota.ts";
 import { STATUS } from "./admin/status.ts";
 import { TAKE_ARCHIVE } from "./admin/take_archive.ts";
 import { TOKEN } from "./admin/token.ts";
+import { UNMARK } from "./admin/unmark.ts";
 import { BACKUP } from "./backup/backup.ts";
 import { BRANCH } from "./backup/branch.ts";
 import { DROP } from "./backup/drop.ts";
@@ -48,7 +49,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
-  ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, VERIFY, RECOVER]],
+  ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],
   ["Several clusters:", [FLEET, MOVE]],
   ["Deployment and monitoring:", [INIT, INSTALL, CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],
   ["Other commands:", [completionCommand(() => COMMANDS), VERSION]],

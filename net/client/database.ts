@@ -551,6 +551,17 @@ export class Database {
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
 
+  /**
+   * Allows SQL writes to a database that `walraft mount` marked as externally written, and returns whether it was
+   * marked. It needs the admin role. Experimental.
+   */
+  async unmark(options: CallOptions = {}): Promise<boolean> {
+    checkOptions("unmark", options);
+    const timeoutMs = toNodeTimeoutMs(options.timeoutMs ?? this.#defaults.timeoutMs);
+    return (await this.#ask("DELETE", `${this.#path}/mark?timeout_ms=${timeoutMs}`, options)).was_marked ===
+      true;
+  }
+
   /** Returns statistics for each statement and procedure on all nodes, and recent slow and failed runs. */
   async statistics(options: StatisticsOptions = {}): Promise<Statistics> {
     return toStatistics(await this.#ask("GET", `${this.#path}/statistics${periodQuery(options)}`, options));

@@ -30,7 +30,7 @@ export function afterScript(file: Uint8Array, sql: string): Uint8Array {
   const directory = Deno.makeTempDirSync();
   try {
     Deno.writeFileSync(`${directory}/app.db`, file);
-    const sqlite = new DatabaseSync(`${directory}/app.db`);
+    const sqlite = new DatabaseSync(`${directory}/app.db`, { defensive: false } as object);
     sqlite.function("lower", { deterministic: true }, (text) => String(text).toLowerCase());
     sqlite.function("twice", { deterministic: true }, (value) => 2 * Number(value));
     sqlite.exec(`PRAGMA synchronous = OFF; ${sql}`);

@@ -109,7 +109,9 @@ export function formatStatus(
   const more = shown.length === databases.length
     ? ""
     : "and more: narrow the list with walraft status --prefix TEXT\n";
-  return `${head}${members}\n${formatDatabases(shown, columns)}${more}`;
+  const mounts = (cluster.mounts ?? []).map(({ database, owner }) => `${database} is mounted by ${owner}\n`)
+    .join("");
+  return `${head}${members}\n${formatDatabases(shown, columns)}${more}${mounts && `\n${mounts}`}`;
 }
 
 /** Formats the status as JSON. If the databases could not be listed, `databases` is null and `databases_error` says why. */

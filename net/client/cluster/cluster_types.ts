@@ -89,6 +89,8 @@ export interface ClusterInfo {
   readonly retainMs?: number | undefined;
   /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
   readonly refusedStatements?: readonly RefusedStatement[];
+  /** The mounted databases that the client may read, and their owners. Absent if there are none. */
+  readonly mounts?: readonly { readonly database: string; readonly owner: string }[];
   /** The responding node's problems. Absent on older nodes, or if the token is limited to specific databases. */
   readonly problems?: readonly { readonly kind: string; readonly message: string }[];
   /** The time until the responding node's first TLS certificate or issuer expires; negative afterward. */
@@ -249,6 +251,7 @@ export function toClusterInfo(value: unknown): ClusterInfo {
     ...(json.refused_statements === undefined
       ? {}
       : { refusedStatements: asArray(json.refused_statements).map(toRejectedStatement) }),
+    ...(json.mounts === undefined ? {} : { mounts: asArray(json.mounts).map(toMount) }),
     ...(json.problems === undefined ? {} : { problems: asArray(json.problems).map(toProblem) }),
     ...(typeof json.certificate_left_ms === "number" ? { certificateLeftMs: json.certificate_left_ms } : {}),
     ...(json.raft_tls === undefined ? {} : { raftTls: toRaftTls(json.raft_tls) }),
@@ -260,6 +263,11 @@ export function toClusterInfo(value: unknown): ClusterInfo {
 function toRaftTls(value: unknown): NonNullable<ClusterInfo["raftTls"]> {
   const { issuers, trusted } = asObject(value);
   return { issuers: asArray(issuers).map(String), trusted: asArray(trusted).map(String) };
+}
+
+function toMount(value: unknown): { database: string; owner: string } {
+  const json = asObject(value);
+  return { database: asString(json.database), owner: asString(json.owner) };
 }
 
 function toProblem(value: unknown): { kind: string; message: string } {

@@ -42,6 +42,7 @@ const METHODS = {
   migrateAll: [["foreignKeys", "dryRun"]],
   backup: [["asOf"]],
   checkpoint: [["mode"]],
+  unmark: [[], DRY_RUN],
   restore: [["ifUnchangedSince", "undone", "keepAs", "dryRun"]],
   restoreAsOf: [["from", "replace", "keepAs"], DRY_RUN],
   branch: [["asOf"], DRY_RUN],

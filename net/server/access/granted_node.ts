@@ -181,12 +181,14 @@ const OVERRIDES: {
     );
   },
   async cluster(client) {
-    const { refusedStatements = [], archive, problems, ...status } = await client.node.cluster();
+    const { refusedStatements = [], mounts = [], archive, problems, ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));
+    const seenMounts = mounts.filter(({ database }) => client.sees(database));
     // Hide the archive status and problems from the `client` role, because they can mention any database.
     return {
       ...status,
       refusedStatements: seen,
+      ...seenMounts.length > 0 && { mounts: seenMounts },
       archive: client.principal.role === "client" ? undefined : archive,
       problems: client.principal.role === "client" ? undefined : problems,
     };

@@ -69,7 +69,8 @@ Deno.test("every error code is documented where it can occur, under its status",
       assert(responses[HTTP_STATUS[code]].description.includes(`\`${code}\`: ${ERROR_CODES[code].meaning}`));
     }
   }
-  assert.deepEqual([...documented].sort(), Object.keys(ERROR_CODES).sort());
+  // Only the mount protocol, which is not part of the API, returns this code.
+  assert.deepEqual([...documented, "mount_lost"].sort(), Object.keys(ERROR_CODES).sort());
   const codes = document.components.schemas.Error.properties.error.properties.code.enum;
   assert.deepEqual(codes, Object.keys(ERROR_CODES));
 });

@@ -142,6 +142,7 @@ export const CheckpointAnswer = z.strictObject({
   /** Whether the checkpoint includes every change that was visible to readers when the request arrived. */
   complete: z.boolean(),
 });
+export const Unmarked = z.strictObject({ was_marked: z.boolean() });
 export const Activity = z.strictObject({
   /**
    * The statements and transactions that are running or waiting, longest-running first. Each node lists at
@@ -349,6 +350,8 @@ export const Cluster = z.strictObject({
     /** The time until the statement may run again. */
     again_in_ms: z.number(),
   })).optional(),
+  /** The databases that `walraft mount` has mounted. Omitted if there are none, or if the leader does not respond. */
+  mounts: z.array(z.strictObject({ database: z.string(), owner: z.string() })).optional(),
   /**
    * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints`, `clock`,
    * `corruption`, `data_directory`, `fleet`, `other_cluster` and `certificate`.
@@ -608,6 +611,7 @@ export const RESPONSE_SCHEMAS = {
   BackupFailure,
   Link,
   CheckpointAnswer,
+  Unmarked,
   Activity,
   Statistics,
   CancelAnswer,

@@ -26,6 +26,7 @@ export type RouteId =
   | "link_backup"
   | "open_link"
   | "checkpoint"
+  | "unmark"
   | "activity"
   | "cancel"
   | "statistics"

@@ -310,6 +310,17 @@ export const ROUTES: readonly Route[] = [
     response: "CheckpointAnswer",
     errors: [...LEADER, "database_not_found"],
   },
+  {
+    id: "unmark",
+    method: "DELETE",
+    path: `${DATABASE}/mark`,
+    needs: "admin",
+    summary: "Allow SQL writes to a database that a mount marked as externally written (experimental)",
+    query: "TimeoutQuery",
+    status: 200,
+    response: "Unmarked",
+    errors: [...CHANGE, "database_not_found", "database_mounted", "statement_refused"],
+  },
   ...ACTIVITY_ROUTES,
   ...CONSUMER_ROUTES,
   {

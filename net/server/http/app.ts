@@ -41,6 +41,7 @@ import {
   listDatabases,
   openLink,
   restore,
+  unmark,
 } from "./handlers/databases.ts";
 import { diff, diffAll } from "./handlers/diff.ts";
 import { branch, history, restoreAsOf, rollback } from "./handlers/past.ts";
@@ -136,6 +137,7 @@ const HANDLERS: Readonly<Record<RouteId, Handler>> = {
   link_backup: linkBackup,
   open_link: openLink,
   checkpoint,
+  unmark,
   activity,
   statistics,
   cluster_statistics: clusterStatistics,

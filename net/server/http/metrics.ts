@@ -213,7 +213,15 @@ export class HttpMetrics {
   }
 }
 
-function samples({ name, value, buckets }: Metric): string {
+function formatLabels(labels: Readonly<Record<string, string>>): string {
+  const quoted = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
+  return Object.entries(labels).map(([label, text]) => `${label}=${quoted(text)}`).join(",");
+}
+
+function samples({ name, value, buckets, labels }: Metric): string {
+  if (labels !== undefined) {
+    return labels.map((each) => `walraft_${name}{${formatLabels(each)}} ${formatValue(value)}\n`).join("");
+  }
   if (buckets === undefined) return `walraft_${name} ${formatValue(value)}\n`;
   const lines = buckets.map(([bound, count]) =>
     `walraft_${name}_bucket{le="${formatValue(bound)}"} ${count}\n`

@@ -163,6 +163,7 @@ function toClusterBody(status: ClusterStatus, certificateLeftMs: Milliseconds): 
       ended_executors: rejected.endedExecutors,
       again_in_ms: Math.round(rejected.againInMs),
     })),
+    mounts: status.mounts?.map(({ database, holder }) => ({ database, owner: holder })),
     certificate_left_ms: certificateLeftMs === Infinity ? undefined : certificateLeftMs,
     archive: status.archive && toArchiveBody(status.archive),
     members: status.members.map(toMemberBody),

@@ -10,6 +10,7 @@ import {
   DropQuery,
   ListQuery,
   RestoreQuery,
+  TimeoutQuery,
   toAsOf,
 } from "../../api/schemas.ts";
 import type { Output } from "../../api/validate.ts";
@@ -139,6 +140,12 @@ export async function checkpoint(exchange: Exchange): Promise<HttpResponse> {
     200,
     { checkpoint_index: index, complete } satisfies ResponseBody<"CheckpointAnswer">,
   );
+}
+
+/** `DELETE /v1/databases/{database}/mark` */
+export async function unmark(exchange: Exchange): Promise<HttpResponse> {
+  const wasMarked = await exchange.node.clearMark(exchange.database, exchange.query(TimeoutQuery).timeout_ms);
+  return exchange.respond(200, { was_marked: wasMarked } satisfies ResponseBody<"Unmarked">);
 }
 
 /** `PUT /v1/databases/{database}` */

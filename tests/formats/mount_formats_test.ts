@@ -1,0 +1,77 @@
+/** Golden files for the mount protocol, the peer calls that carry it, the lease table and the mark. */
+import { deepEqual, equal } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { saveLeases } from "../../core/group/mounts/lease_table.ts";
+import { encodeRequest } from "../../core/node/calls/peer_calls.ts";
+import { mountCalls } from "../../core/node/mount_calls.ts";
+import { emptyDatabasePage } from "../../core/pages/database_header.ts";
+import { addMark } from "../../core/pages/external_mark.ts";
+import { encodeMessage } from "../../net/common/mount_messages.ts";
+import { TRANSIENT_TABLES } from "../../net/common/transient_tables.ts";
+import { MountRoutes } from "../../net/protocols/mount/mount_routes.ts";
+import { appFixture, bodyBytes, request } from "../support/http_fixture.ts";
+
+const OWNED = { owner: "2.ab:shop", database: "shop" };
+const STATE = { fence: "2.1", version: 7, pageSize: 512, pageCount: 3 };
+const PAGES = Uint8Array.of(1, 2, 3);
+/** Each method's fields, and the leader's response. */
+const CALLS: Record<string, readonly [object, unknown]> = {
+  nodes: [{}, null],
+  acquire: [{ key: "k", holder: "web1", databases: [{ name: "shop", mayCreate: true }] }, {
+    owner: OWNED.owner,
+    leaseMs: 10_000,
+  }],
+  renew: [{ owner: OWNED.owner }, null],
+  release: [{ owner: OWNED.owner }, null],
+  fence: [OWNED, STATE],
+  read: [{ ...OWNED, version: 7, first: 2, count: 1 }, PAGES],
+  commit: [{ ...OWNED, ...STATE, number: 0, isLast: false, pageNumbers: [2] }, 7],
+};
+
+async function exchange(method: string, body: Uint8Array, type = "application/vnd.walraft.mount") {
+  const peerCalls: string[] = [];
+  const atLeader = (name: string, fields: never, timeoutMs: number): unknown => {
+    peerCalls.push(`${name} ${encodeRequest(fields, timeoutMs, true).toHex()}`);
+    return CALLS[method]![1];
+  };
+  const calls = mountCalls(
+    { calls: { atLeader }, ticker: { watch() {} }, options: { clock: { nowMs: () => 0 } } } as never,
+  );
+  const node = { ...calls, clusterId: "c", runsHere: () => true, httpAddresses: () => ["db1:4001"] };
+  const { app } = appFixture({ extensions: [new MountRoutes({ nodeFor: () => node as never })] });
+  const response = await app(
+    request({ target: `/mount/1/${method}`, headers: { "content-type": type }, body }),
+  );
+  const { status, headers } = response;
+  return { request: body.toHex(), peerCalls, status, headers, response: (await bodyBytes(response)).toHex() };
+}
+
+Deno.test("the formats of mounts match v12/mount.json", async () => {
+  const header = emptyDatabasePage(512).fill(1, 18, 20).subarray(0, 100);
+  addMark(header);
+  const leaseTable = saveLeases([], "")[0]!.sql.replace(/\s+/g, " ");
+  equal(leaseTable.split(" ")[5], TRANSIENT_TABLES.mountLeases);
+  const formats: Record<string, unknown> = { markedHeader: header.toHex(), leaseTable };
+  for (const [method, [fields]] of Object.entries(CALLS)) {
+    const parts = encodeMessage({ ...fields, timeoutMs: 900 }, method === "commit" ? PAGES : undefined);
+    formats[method] = await exchange(method, Buffer.concat(parts));
+  }
+  deepEqual(formats, JSON.parse(Deno.readTextFileSync(new URL("v12/mount.json", import.meta.url))));
+});
+
+Deno.test("a malformed mount call is rejected", async () => {
+  const valid = encodeMessage({ ...OWNED, timeoutMs: 900 })[0]!;
+  for (
+    const body of [
+      valid.subarray(0, 2),
+      valid.subarray(0, 9),
+      valid.with(1, 9),
+      encodeMessage(null as never)[0]!,
+    ]
+  ) {
+    equal((await exchange("fence", body)).status, 400);
+  }
+  equal((await exchange("acquire", valid)).status, 400);
+  equal((await exchange("fence", valid, "text/plain")).status, 415);
+  equal((await exchange("unknown", valid)).status, 404);
+});

@@ -474,6 +474,7 @@ export class ExecutorCore {
         unreserved,
         lackingCode,
         tallies,
+        dropEffects: batch.dropEffects,
         rebuiltIndexes: batch.rebuiltIndexes,
         runMs,
         cpuMs,

@@ -32,14 +32,19 @@ const IDLE_MS_MAX = 4_000;
 /** The connections to one URL. Each call in progress has its own, so a renewal never waits behind pages. */
 export class RemoteNode {
   readonly url: URL;
-  readonly #credentials: Credentials;
+  readonly #authority: string | undefined;
+  readonly #path: string;
+  readonly #headers: string;
   readonly #busy = new Set<HttpLink>();
   /** The most recently used link is last. */
   readonly #idle: HttpLink[] = [];
 
-  constructor(url: URL, credentials: Credentials) {
+  constructor(url: URL, { token, authority }: Credentials) {
     this.url = url;
-    this.#credentials = credentials;
+    this.#authority = authority;
+    this.#path = url.pathname.replace(/\/$/, "") + MOUNT_PATH;
+    const authorization = token === undefined ? "" : `authorization: Bearer ${token}\r\n`;
+    this.#headers = `host: ${url.host}\r\ncontent-type: ${MOUNT_TYPE}\r\n${authorization}`;
   }
 
   /** Never rejects. */
@@ -49,15 +54,12 @@ export class RemoteNode {
     clusterId: string | undefined,
     timeoutMs: Milliseconds,
   ): Promise<Outcome> {
-    const { token, authority } = this.#credentials;
-    let headers = `content-type: ${MOUNT_TYPE}\r\n`;
-    if (token !== undefined) headers += `authorization: Bearer ${token}\r\n`;
-    if (clusterId !== undefined) headers += `${CLUSTER_HEADER}: ${clusterId}\r\n`;
+    const headers = this.#headers + (clusterId === undefined ? "" : `${CLUSTER_HEADER}: ${clusterId}\r\n`);
     this.#closeIdle(performance.now() - IDLE_MS_MAX);
-    const link = this.#idle.pop() ?? new HttpLink(this.url, authority);
+    const link = this.#idle.pop() ?? new HttpLink(this.url, this.#authority);
     this.#busy.add(link);
     try {
-      const response = await link.post(MOUNT_PATH + method, headers, body, timeoutMs);
+      const response = await link.post(this.#path + method, headers, body, timeoutMs);
       if (link.isOpen) this.#idle.push(link);
       const isSuccess = response.status === 200 && response.headers.get("content-type") === MOUNT_TYPE;
       return {

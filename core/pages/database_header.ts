@@ -78,6 +78,17 @@ export function presentAsWal(page: Uint8Array): void {
   page[READ_VERSION_OFFSET] = WAL;
 }
 
+export function isWalHeader(header: Uint8Array): boolean {
+  return header[WRITE_VERSION_OFFSET] === WAL;
+}
+
+/** Returns the number of pages that SQLite sees in a file of the given size. */
+export function pageCountOf(header: Uint8Array, filePages: number): number {
+  const settled = header.slice(0, HEADER_BYTES);
+  settlePageCount(settled, filePages);
+  return new DataView(settled.buffer).getUint32(PAGE_COUNT_OFFSET);
+}
+
 /**
  * Makes the header's page count valid. Old SQLite versions did not maintain the count. If such a version
  * wrote the file, the change counter differs from the version-valid-for field, and the file size determines

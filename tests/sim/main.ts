@@ -8,6 +8,7 @@
  *   deno task sim --clone --minutes 5   simulate a cluster and its copy sharing one archive
  *   deno task sim --serial --count 2000 run only the transactions that are compared with a serial run
  *   deno task sim --fleet --count 100   move databases between the clusters of a fleet
+ *   deno task sim --mount --count 100   let two mounts compete for one database
  *   deno task sim --canary "name"       find a run that detects the canary and store it in canaries.jsonl
  */
 import { parseArgs } from "node:util";
@@ -15,6 +16,7 @@ import { CANARIES } from "./canaries.ts";
 import { recordCanaryRun } from "./canary_runs.ts";
 import { simulateClone } from "./clone_simulation.ts";
 import { simulateFleet } from "./fleet_simulation.ts";
+import { simulateMounts } from "./mount_simulation.ts";
 import { scenarioPlan, searchCanary, SEEDS_MAX } from "./plant_canary.ts";
 import { type OnNote, simulate } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
@@ -29,6 +31,7 @@ const { values } = parseArgs({
     clone: { type: "boolean", default: false },
     serial: { type: "boolean", default: false },
     fleet: { type: "boolean", default: false },
+    mount: { type: "boolean", default: false },
     canary: { type: "string" },
     plan: { type: "string" },
   },
@@ -79,6 +82,8 @@ for (let seed = from; runs < count; seed++) {
     const own = plan ?? scenarioPlan(seed, scenario);
     const report = await (values.clone
       ? simulateClone(seed, onNote)
+      : values.mount
+      ? simulateMounts(seed, onNote)
       : (own.clusters === undefined ? simulate : simulateFleet)(seed, onNote, own));
     if (values.fleet && "counts" in report) {
       moves += report.counts.arrival ?? 0;
@@ -91,7 +96,13 @@ for (let seed = from; runs < count; seed++) {
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
     console.error(`Seed ${seed} failed after ${runs} passing seeds in ${seconds} s:`);
     console.error(error);
-    const option = values.clone ? "--clone " : scenario === undefined ? "" : `--${scenario} `;
+    const option = values.clone
+      ? "--clone "
+      : values.mount
+      ? "--mount "
+      : scenario === undefined
+      ? ""
+      : `--${scenario} `;
     console.error(`Replay it with: deno task sim ${option}--seed ${seed}`);
     Deno.exit(1);
   }

@@ -1,0 +1,144 @@
+import { sleep } from "../base/async/sleep.ts";
+import { NodeError } from "../base/errors.ts";
+import type { Milliseconds } from "../base/ids.ts";
+import type { CancelSignal, Clock } from "../base/ports.ts";
+import { messageOf } from "../base/thrown.ts";
+import type { MountLease, MountRequest, Mounts } from "../service/mounts.ts";
+
+/** The owner uses this part of each lease. The rest covers clock drift and stopping the command. */
+const USABLE_SHARE = 0.8;
+const RENEW_EVERY_MS = 1_000;
+/** Short enough to try several nodes within one lease. */
+const RENEW_TIMEOUT_MS = 2_000;
+const RENEW_RETRY_MS = 100;
+/** Shorter than a lease, so that a late response still leaves time to renew. */
+const ACQUIRE_TIMEOUT_MS = 5_000;
+/** This interval is most of the takeover time after a clean stop. */
+const STANDBY_POLL_MS = 300;
+/** Enough to reach a working node of three. An unreleased lease only delays the standby. */
+const RELEASE_ATTEMPTS = 3;
+
+export interface LeasePorts {
+  readonly cluster: Mounts;
+  /** Its `nowMs` must keep counting while the machine is suspended. */
+  readonly clock: Pick<Clock, "nowMs" | "after">;
+}
+
+export interface StandbyOptions {
+  /** Called before each attempt. The key must stay the same. */
+  request(): MountRequest;
+  /** Called after each attempt that will be retried. */
+  onWait(reason: NodeError): void | Promise<void>;
+  /** How long to try to reach the cluster. A standby that has reached it waits without a limit. */
+  readonly timeoutMs: Milliseconds;
+  readonly signal: Pick<CancelSignal, "aborted">;
+}
+
+/** Whether the same call may succeed after a short wait. */
+export function isTransient(error: unknown): error is NodeError {
+  return error instanceof NodeError && error.retry !== "never" && error.code !== "disk_full";
+}
+
+/** Waits until the databases have no other owner. Returns undefined if the signal aborts first. */
+export async function acquireLease(ports: LeasePorts, options: StandbyOptions): Promise<Lease | undefined> {
+  const { cluster, clock } = ports;
+  let deadlineMs = clock.nowMs() + options.timeoutMs;
+  while (!options.signal.aborted) {
+    const askedMs = clock.nowMs();
+    try {
+      return new Lease(ports, await cluster.acquireMount(options.request(), ACQUIRE_TIMEOUT_MS), askedMs);
+    } catch (error) {
+      if (!(error instanceof NodeError) || error.retry === "never") throw error;
+      if (error.code === "database_mounted") deadlineMs = Infinity;
+      if (clock.nowMs() >= deadlineMs) throw error;
+      await options.onWait(error);
+    }
+    await sleep(clock, STANDBY_POLL_MS);
+  }
+  return undefined;
+}
+
+/** The right to serve a mount's databases. It renews itself, and never resumes once it has ended. */
+export class Lease {
+  readonly owner: string;
+  readonly #usableMs: Milliseconds;
+  readonly #ended = Promise.withResolvers<Error>();
+  #deadlineMs: Milliseconds;
+  #end: Error | undefined;
+  #renewalFailure: string | undefined;
+
+  /** @param askedMs when the call that granted the lease was made */
+  constructor(readonly ports: LeasePorts, granted: MountLease, askedMs: Milliseconds) {
+    this.owner = granted.owner;
+    this.#usableMs = granted.leaseMs * USABLE_SHARE;
+    this.#deadlineMs = askedMs + this.#usableMs;
+    void this.#keepRenewing();
+  }
+
+  /** Resolves with the reason why the lease ended. */
+  get ended(): Promise<Error> {
+    return this.#ended.promise;
+  }
+
+  /** Throws unless this mount is certainly still the owner. */
+  check(): void {
+    if (!this.#isHeld()) throw this.#end;
+  }
+
+  /** Fails every later operation on the mount's databases. Returns the reason. */
+  end(reason: Error): Error {
+    this.#end ??= reason;
+    this.#ended.resolve(reason);
+    return reason;
+  }
+
+  /** Ends the lease if a call's error shows that the cluster has ended it. */
+  noteFailure(error: unknown): void {
+    if (error instanceof NodeError && error.code === "mount_lost") this.end(error);
+  }
+
+  /** Lets a standby start. The application must have stopped. */
+  async release(): Promise<void> {
+    const { cluster, clock } = this.ports;
+    this.end(new Error("The mount has stopped"));
+    for (let attempt = 0; attempt < RELEASE_ATTEMPTS && clock.nowMs() < this.#deadlineMs; attempt++) {
+      try {
+        return await cluster.releaseMount(this.owner, RENEW_TIMEOUT_MS);
+      } catch {
+        await sleep(clock, RENEW_RETRY_MS);
+      }
+    }
+  }
+
+  #isHeld(): boolean {
+    if (this.#end !== undefined) return false;
+    if (this.ports.clock.nowMs() < this.#deadlineMs) return true;
+    const cause = this.#renewalFailure ?? "this process or its machine was paused";
+    this.end(
+      new Error(
+        `The lease was not renewed for ${this.#usableMs / 1_000} s, so a standby may take over (${cause}); ` +
+          "check the network and the cluster, and start the mount again",
+      ),
+    );
+    return false;
+  }
+
+  async #keepRenewing(): Promise<void> {
+    const { cluster, clock } = this.ports;
+    await sleep(clock, RENEW_EVERY_MS);
+    while (this.#isHeld()) {
+      const askedMs = clock.nowMs();
+      const leftMs = Math.max(1, Math.ceil(this.#deadlineMs - askedMs));
+      try {
+        await cluster.renewMount(this.owner, Math.min(RENEW_TIMEOUT_MS, leftMs));
+        this.#deadlineMs = askedMs + this.#usableMs;
+        this.#renewalFailure = undefined;
+        await sleep(clock, RENEW_EVERY_MS);
+      } catch (error) {
+        this.noteFailure(error);
+        this.#renewalFailure = messageOf(error);
+        await sleep(clock, RENEW_RETRY_MS);
+      }
+    }
+  }
+}

@@ -1,0 +1,61 @@
+import { match, rejects, strictEqual, throws } from "node:assert/strict";
+import { MemoryMounts } from "../../tests/support/memory_mounts.ts";
+import { sleep } from "../base/async/sleep.ts";
+import { acquireLease, type StandbyOptions } from "./lease.ts";
+
+function acquire(cluster: MemoryMounts, options: Partial<StandbyOptions> = {}) {
+  const request = () => ({ key: "k", holder: "h", databases: [] });
+  const defaults = { request, onWait() {}, timeoutMs: 1_000, signal: { aborted: false } };
+  return cluster.finish(acquireLease(cluster.ports, { ...defaults, ...options }));
+}
+
+Deno.test("acquireLease(): only a standby waits past the timeout, until it is interrupted", async () => {
+  const cluster = new MemoryMounts();
+  cluster.fail("acquire", "forbidden");
+  await rejects(acquire(cluster), { code: "forbidden" });
+  cluster.fail("acquire", "no_leader", 10);
+  await rejects(acquire(cluster), { code: "no_leader" });
+  cluster.fail("acquire", "database_mounted", 50);
+  const signal = { aborted: false };
+  strictEqual(await acquire(cluster, { signal, onWait: () => void (signal.aborted = true) }), undefined);
+  (await acquire(cluster))!.check();
+});
+
+Deno.test("Lease: outlasts an election, but ends before the cluster's lease, counted from the request", async () => {
+  const cluster = new MemoryMounts();
+  const lease = (await acquire(cluster))!;
+  cluster.fail("renew", "no_leader", 50);
+  await cluster.finish(sleep(cluster.clock, 20_000));
+  lease.check();
+  let askedMs = 0;
+  cluster.hooks.renew = () => {
+    askedMs = cluster.clock.nowMs();
+    cluster.fail("renew", "no_quorum", Infinity);
+    return sleep(cluster.clock, 1_900);
+  };
+  match((await cluster.finish(lease.ended)).message, /not renewed for 8 s.*no_quorum/);
+  strictEqual(cluster.clock.nowMs() - askedMs, 8_000);
+});
+
+Deno.test("Lease: a pause ends it before any timer fires, and it is never renewed afterward", async () => {
+  const cluster = new MemoryMounts();
+  const lease = (await acquire(cluster))!;
+  cluster.clock.stall(8_000);
+  throws(() => lease.check(), /was paused/);
+  await cluster.finish(sleep(cluster.clock, 2_000));
+  strictEqual(cluster.count("renew"), 0);
+});
+
+Deno.test("Lease: ends when the cluster cancels it, and before its release is sent", async () => {
+  const cluster = new MemoryMounts();
+  const canceled = (await acquire(cluster))!;
+  cluster.fail("renew", "mount_lost");
+  await cluster.finish(canceled.ended);
+  throws(() => canceled.check(), { code: "mount_lost" });
+  const lease = (await acquire(cluster))!;
+  cluster.fail("release", "not_leader");
+  const released = lease.release();
+  throws(() => lease.check(), /has stopped/);
+  await cluster.finish(released);
+  strictEqual(cluster.count("release"), 2);
+});

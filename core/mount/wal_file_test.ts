@@ -1,0 +1,132 @@
+import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { MemoryMounts } from "../../tests/support/memory_mounts.ts";
+import {
+  FRAME_BYTES,
+  JOURNAL_HEADER,
+  lock,
+  type MountedPager,
+  PAGE_BYTES,
+  WAL_HEADER,
+} from "../../tests/support/mounted_pager.ts";
+import { SHARED_LOCK } from "./mounted_database.ts";
+import type { MountedFile } from "./side_file.ts";
+
+const pageOf = (byte: number) => new Uint8Array(PAGE_BYTES).fill(byte);
+
+async function withEmptyWal() {
+  const cluster = new MemoryMounts();
+  const pager = await cluster.connect("wal");
+  await pager.side("wal").write(0, WAL_HEADER);
+  return { cluster, pager, wal: pager.side("wal"), pageCount: cluster.file.length / PAGE_BYTES };
+}
+
+/** Returns the row count that native SQLite recovers from a copy of both files. */
+async function recoveredCount(pager: MountedPager) {
+  const directory = Deno.makeTempDirSync();
+  Deno.writeFileSync(`${directory}/copy`, await pager.database.read(0, pager.database.size));
+  Deno.writeFileSync(`${directory}/copy-wal`, await pager.side("wal").read(0, pager.side("wal").size));
+  const copy = new DatabaseSync(`${directory}/copy`);
+  const { count } = copy.prepare("SELECT count(*) AS count FROM t").get()!;
+  copy.close();
+  Deno.removeSync(directory, { recursive: true });
+  return count;
+}
+
+Deno.test("WalFile: the database file keeps its content until a checkpoint, and its local pages until a restart", async () => {
+  const { cluster, pager, wal } = await withEmptyWal();
+  for (const sql of ["UPDATE t SET x = printf('%.30000c', 'b')", "DELETE FROM t; VACUUM"]) {
+    await pager.run("INSERT INTO t VALUES (zeroblob(5000))");
+    await pager.run(sql);
+    deepStrictEqual(cluster.file, pager.committed);
+    deepStrictEqual(await pager.database.read(0, 100_000), pager.written);
+    throws(() => wal.truncate(0), /no checkpoint has copied/);
+    throws(() => pager.database.remove("wal"), /no checkpoint has copied/);
+    await pager.checkpoint();
+    await wal.truncate(0);
+    strictEqual(cluster.disk.files.size, 2);
+    deepStrictEqual(await pager.database.read(0, 100_000), pager.committed);
+  }
+  await pager.database.remove("wal");
+  throws(() => wal.write(0, WAL_HEADER), /deleted while in use/);
+});
+
+Deno.test("WalFile: recovery finds exactly the committed frames, although none was written with a checksum", async () => {
+  const { cluster, pager } = await withEmptyWal();
+  for (const count of [2, 3]) {
+    await pager.run("INSERT INTO t VALUES (zeroblob(300000))");
+    cluster.fail("commit", "database_full");
+    await rejects(pager.run("INSERT INTO t VALUES (1)"));
+    strictEqual(await cluster.finish(recoveredCount(pager)), count);
+    await pager.checkpoint();
+  }
+});
+
+Deno.test("WalFile: commits each page's newest frame, without rolled-back frames or padding", async () => {
+  const { cluster, pager, wal, pageCount } = await withEmptyWal();
+  for (const [frame, page] of [9, 5, 99, 6, 7].entries()) await pager.writeFrame(frame, page, 0, pageOf(1));
+  await wal.write(56, pageOf(2));
+  cluster.fail("commit", "database_full");
+  await rejects(pager.writeFrame(3, 5, pageCount, pageOf(3)));
+  deepStrictEqual(await wal.read(32 + 3 * FRAME_BYTES, 8), new Uint8Array(8));
+  cluster.hooks.commit = () => throws(() => wal.truncate(0), /no checkpoint has copied/);
+  await pager.writeFrame(3, 6, pageCount, pageOf(3));
+  await pager.writeFrame(4, 6, pageCount, pageOf(3));
+  strictEqual(cluster.version, 2);
+  await pager.writeFrame(5, 6, 0, pageOf(4));
+  await pager.writeFrame(6, 6, pageCount, pageOf(5));
+  for (const [page, byte] of [[5, 1], [6, 5], [9, 2]]) {
+    pager.committed.set(pageOf(byte!), (page! - 1) * PAGE_BYTES);
+  }
+  deepStrictEqual(cluster.file, pager.committed);
+});
+
+Deno.test("WalFile: overwriting a committed transaction ends the mount", async () => {
+  for (const [at, bytes] of [[0, WAL_HEADER], [56, pageOf(1)]] as const) {
+    const { pager, wal } = await withEmptyWal();
+    await pager.run("DELETE FROM t");
+    await wal.write(32, new Uint8Array(24));
+    strictEqual(await recoveredCount(pager), 0);
+    throws(() => wal.write(at, bytes), /tried to overwrite/);
+    throws(() => pager.database.remote.lease.check(), /tried to overwrite/);
+  }
+});
+
+Deno.test("WalFile: rejects writes that it cannot follow, and a transaction whose frames were cut off", async () => {
+  const { pager, wal, pageCount } = await withEmptyWal();
+  throws(() => wal.write(0, WAL_HEADER.subarray(0, 24)), /sequence of frames/);
+  throws(() => wal.write(0, new Uint8Array(32)), /sequence of frames/);
+  throws(() => wal.write(32, new Uint8Array(FRAME_BYTES + 1)), /sequence of frames/);
+  await rejects(pager.writeFrame(0, 0, pageCount, pageOf(1)), /sequence of frames/);
+  await pager.writeFrame(0, 5, 0, pageOf(1));
+  await wal.truncate(40);
+  await rejects(pager.writeFrame(1, 6, pageCount, pageOf(1)), /sequence of frames/);
+});
+
+Deno.test("MountedDatabase: next to a WAL, only a checkpoint may write", async () => {
+  const { pager } = await withEmptyWal();
+  const { database } = pager;
+  await pager.run("DELETE FROM t");
+  lock(database, SHARED_LOCK, "read");
+  lock(pager.side("shm"), 121, "write");
+  await pager.checkpoint();
+  throws(() => database.remove("shm"), /a connection is using it/);
+  throws(() => database.write(0, pageOf(1)), /before leaving WAL mode/);
+  await pager.side("journal").write(0, JOURNAL_HEADER);
+  throws(() => database.write(PAGE_BYTES, pageOf(1)), /before leaving WAL mode/);
+});
+
+Deno.test("WalIndexFile: forces a recovery only if a writer dies after its commit point", async () => {
+  const { pager } = await withEmptyWal();
+  const stored: Uint8Array[] = [];
+  const index: MountedFile = pager.database.create("shm", (bytes) => void stored.push(bytes));
+  await index.write(0, pageOf(1));
+  await index.closing!(() => true);
+  lock(index, 120, "write");
+  await index.closing!(() => true);
+  await pager.run("DELETE FROM t");
+  await index.closing!(() => false);
+  strictEqual(stored.length, 0);
+  await index.closing!(() => true);
+  deepStrictEqual([...stored, await index.read(0, 48)], [new Uint8Array(48), new Uint8Array(48)]);
+});

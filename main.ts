@@ -5,6 +5,8 @@
  */
 if (import.meta.main) {
   const [command, settings = ""] = Deno.args;
+  // A compiled binary has the same permissions in every command and child process.
+  if (Deno.build.standalone && command !== "mount") Deno.permissions.revokeSync({ name: "ffi" });
   if (command === "executor") {
     const [{ runExecutor }, { SQL_ADDITIONS }] = await Promise.all([
       import("./core/host/executor/executor_program.ts"),

@@ -68,6 +68,7 @@ export function parseCommandLine(
   }
   if (found === undefined) throw new UsageError(program.helpInformation().trimEnd());
   const { command, words, flags } = found;
+  if (command.runsProgram) requireSeparator(command, argv, words);
   const path = (flags.config ?? (environment[environmentName("config")] || undefined)) as string | undefined;
   const config = path === undefined ? {} : readConfigFile(path, readFile);
   const defaultOf = (name: string): unknown => environment[environmentName(name)] || config[name];
@@ -87,6 +88,17 @@ export function parseCommandLine(
     readFile,
   });
   return { command, options: command.read(reader) };
+}
+
+/** Without `--`, walraft would take another program's options for its own. */
+function requireSeparator({ args }: Command, argv: readonly string[], words: readonly string[]): void {
+  const separator = argv.indexOf("--");
+  const ownCount = words.length - (separator === -1 ? 0 : argv.length - separator - 1);
+  const wanted = args.length - 1;
+  if (ownCount < wanted) {
+    throw new UsageError(`missing required argument '${args[ownCount]!.name.slice(1, -1)}'`);
+  }
+  if (ownCount > wanted) throw new UsageError(`"${words[wanted]}" is not expected; put the command after --`);
 }
 
 function newProgram(version: string, printed: string[]): Commander {
@@ -159,9 +171,11 @@ function toCommanderOption(spec: OptionSpec, help: string): Option {
 
 /**
  * Rewrites a boolean flag such as `--remove` to `--remove=true`, so that Commander does not take the next
- * argument as the flag's value. The flag is left unchanged if the next argument really is a boolean value.
+ * argument as the flag's value. The flag is left unchanged if the next argument really is a boolean value,
+ * or if it follows `--`.
  */
 function withValue(word: string, at: number, argv: readonly string[]): string {
+  if (argv.lastIndexOf("--", at) !== -1) return word;
   const command = COMMANDS.find(({ name, args }) => name === argv[0] && args.length > 0);
   const isBoolean = command?.options.some(({ kind, name }) => kind === "boolean" && word === `--${name}`);
   return isBoolean && !isTruthValue(argv[at + 1]) ? `${word}=true` : word;

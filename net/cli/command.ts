@@ -15,7 +15,7 @@ export interface Command<Options = unknown> {
   readonly summary: string;
   /**
    * The positional arguments, written `<required>` or `[optional]`. An argument with the same name as an
-   * option sets that option. The only argument may be `[name...]`, whose values are in `reader.allWords`.
+   * option sets that option. The last argument may be `[name...]`, whose values are in `reader.allWords`.
    */
   readonly args: Arguments;
   readonly options: readonly OptionSpec[];
@@ -27,6 +27,8 @@ export interface Command<Options = unknown> {
   readonly needsNamedDatabase?: true;
   /** A flag with which the database argument defaults to `main`. */
   readonly optionalDatabaseWith?: string;
+  /** Set if the last argument is another program's command line, which must follow `--`. */
+  readonly runsProgram?: true;
   /** Set if Ctrl-C is the normal way to stop the command. */
   readonly endsBySignal?: true;
   /**

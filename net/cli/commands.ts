@@ -26,6 +26,7 @@ import { FLEET } from "./fleet/fleet.ts";
 import { MOVE } from "./fleet/move.ts";
 import { ALERTS } from "./monitoring/alerts.ts";
 import { DASHBOARD } from "./monitoring/dashboard.ts";
+import { MOUNT } from "./mount/mount.ts";
 import { RECOVER } from "./node/recover.ts";
 import { SERVE } from "./node/serve.ts";
 import { VERIFY } from "./node/verify.ts";
@@ -47,6 +48,7 @@ import { VERSION } from "./version.ts";
 export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
   ["Running nodes:", [SERVE, DEV, CLUSTER, DEMO]],
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
+  ["Running SQLite applications:", [MOUNT]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],

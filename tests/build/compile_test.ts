@@ -32,7 +32,7 @@ Deno.test("deno task compile embeds the program, its assets and its options", as
     for (
       const option of [
         `"entrypoint_key":"${programName}"`,
-        '"allow_ffi":null',
+        '"allow_ffi":[]',
         '"prompt":false',
         '"v8_flags":["',
       ]

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../cluster/process_cluster.ts";
+import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { buildExecutable } from "../../net/cli/packaging/build_executable.ts";
 import { programVersion } from "../../core/host/program_version.ts";
@@ -15,6 +16,7 @@ import { ownTarget } from "../../net/cli/packaging/targets.ts";
 import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
 import { checkFirstStart } from "./first_start.ts";
+import { checkLaunchedMount, checkUserMount } from "./launched_mount.ts";
 import { toolDirectory } from "./tool_directory.ts";
 
 const ENTRY = fileURLToPath(new URL("../../main.ts", import.meta.url));
@@ -134,6 +136,14 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
     });
 
     await test.step({
+      name: "mount: the command gets the caller's environment, and an ordinary user can mount",
+      ignore: await lacksFuse(),
+      async fn() {
+        await checkLaunchedMount(executable.path, executable.env);
+        if (Deno.uid() === 0) await checkUserMount(executable.path);
+      },
+    });
+    await test.step({
       name: "a node that is the first run fits its memory budget",
       ignore: Deno.build.os !== "linux",
       fn: () => {
@@ -161,7 +171,7 @@ async function writeWrapper(path: string): Promise<void> {
     // An executor reads its standard input once it is ready for work.
     if (Deno.env.has("PRINT_PERMISSIONS")) Deno.stdin.readSync = (buffer) => {
       delete Deno.stdin.readSync;
-      const granted = [...["read", "write", "net", "env", "run"].map((name) => ({ name })), ...["statfs", "setPriority"].map((kind) => ({ name: "sys", kind }))]
+      const granted = [...["read", "write", "net", "env", "run", "ffi"].map((name) => ({ name })), ...["statfs", "setPriority"].map((kind) => ({ name: "sys", kind }))]
         .filter((permission) => Deno.permissions.querySync(permission).state === "granted");
       console.error("granted: " + granted.map(({ name, kind }) => kind ?? name) + ".");
       return Deno.stdin.readSync(buffer);

@@ -3,8 +3,10 @@
  * installation method.
  */
 import assert from "node:assert/strict";
+import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { checkFirstStart } from "./first_start.ts";
+import { checkLaunchedMount } from "./launched_mount.ts";
 import { copyOfRepository, NewUser, run, until, versionOf } from "./new_user.ts";
 
 const WRITE = `
@@ -55,6 +57,11 @@ Deno.test(
       }
     });
     await test.step("standard input and exit codes pass through", () => passThrough(user, walraft));
+    await test.step({
+      name: "mount: the command gets the caller's environment, and dies with the launcher",
+      ignore: await lacksFuse(),
+      fn: () => checkLaunchedMount(walraft, user.env),
+    });
     await test.step("the demo serves the console and kills its leader on a keypress", () =>
       demo(user, walraft));
     await test.step("an unsupported environment gets a one-line error with a fix", () =>

@@ -15,6 +15,8 @@ const ENTRY = fileURLToPath(new URL("../../../main.ts", import.meta.url));
 /** The options that are fixed in the binary at build time. */
 export const RUNTIME_FLAGS: readonly string[] = [
   ...PERMISSIONS,
+  // `main.ts` revokes it for every command except `mount`.
+  "--allow-ffi",
   V8_FLAGS,
   SHARED_PORT_FLAG,
   // The binary would load its code cache from the shared temporary directory, without checking the owner.

@@ -10,6 +10,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 
 const ROOT = path.resolve(fileURLToPath(import.meta.url), "../../../..");
 /** The build script exists only in a clone of the repository. */
@@ -22,6 +23,7 @@ const LAUNCH = path.join(PROGRAM, "launch.json");
  * Any other signal kills the launcher, and the program then detects that its parent has exited.
  */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
+const IS_MOUNT = process.argv[2] === "mount" && process.platform === "linux";
 
 /**
  * Subdirectories of the cache directory. The npm subdirectory is used only if there is no writable home
@@ -243,6 +245,7 @@ function runAsChild(deno, args, env) {
     env: { ...env, WALRAFT_LAUNCHER_PID: String(process.pid) },
   });
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => child.kill(signal));
+  if (IS_MOUNT) process.on("SIGUSR1", () => child.kill("SIGUSR1")).on("SIGTSTP", () => {});
   child.on("error", (error) => fail(`Cannot start ${deno}: ${error.message}`));
   child.on("exit", (code, signal) => {
     if (signal === null) process.exit(code ?? 1);
@@ -270,10 +273,13 @@ const env = {
   WALRAFT_USER_DENO_DIR: process.env.DENO_DIR ?? "",
   DENO_DIR: path.join(folder, DENO_CACHE),
   DENO_NO_UPDATE_CHECK: "1",
+  // The mount's command gets the environment as it was before the launcher changed it.
+  ...IS_MOUNT && { WALRAFT_CALLER_ENVIRONMENT: gzipSync(fs.readFileSync("/proc/self/environ")).toString("base64") },
 };
+if (IS_MOUNT) args.splice(-1, 0, "--allow-ffi");
 args.push(...process.argv.slice(2));
 // A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
-if (process.argv[2] === "serve") {
+if (process.argv[2] === "serve" || IS_MOUNT) {
   const flags = ["--no-config", "--no-lock", "--no-remote", "--no-npm"];
   spawnSync(deno, ["cache", ...flags, program], { env, stdio: "ignore" });
 }

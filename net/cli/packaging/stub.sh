@@ -100,10 +100,18 @@ start() {
   # Deno obeys these, but they are meant for other programs.
   unset NODE_OPTIONS DENO_V8_FLAGS OTEL_DENO COMPLETE
   # A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
-  if [ "${1-}" = serve ]; then
+  if [ "${1-}" = serve ] || [ "${1-}" = mount ]; then
     "$home/deno" cache --no-config --no-lock --no-remote --no-npm "$home/$program" </dev/null >/dev/null 2>&1
   fi
-  exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm "$home/$program" "$@"
+  ffi=
+  if [ "${1-}" = mount ] && [ -r /proc/$$/environ ]; then
+    ffi=--allow-ffi
+    # The mount's command gets the environment as it was before this script changed it.
+    require gzip base64
+    WALRAFT_CALLER_ENVIRONMENT=$(gzip </proc/$$/environ | base64) || fail "Cannot save the environment for the command"
+    export WALRAFT_CALLER_ENVIRONMENT
+  fi
+  exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm $ffi "$home/$program" "$@"
 }
 
 verified=

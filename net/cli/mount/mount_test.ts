@@ -1,0 +1,31 @@
+import { deepStrictEqual, throws } from "node:assert/strict";
+import type { MountOptions } from "../../mount/mount_options.ts";
+import { parseCommandLine } from "../arguments.ts";
+
+function parse(line: string) {
+  return (parseCommandLine(`mount ${line}`.split(" "), {}, () => "", "") as { options: MountOptions })
+    .options;
+}
+
+Deno.test("mount: leaves everything after -- to the command", () => {
+  const { directory, files, command, imports } = parse(
+    "a:1 --replicate a=b.db=x --replicate c=y -- app --import :1 b:2 -- -h",
+  );
+  deepStrictEqual(files, [{ name: "a=b.db", database: "x" }, { name: "c", database: "y" }]);
+  deepStrictEqual([directory, imports, command.join(" ")], ["a:1", false, "app --import :1 b:2 -- -h"]);
+});
+
+Deno.test("mount: rejects a command line whose meaning is unclear", () => {
+  const cases = {
+    "dir": /Name a file to replicate/,
+    "dir --replicate a.db": /must be NAME=DATABASE/,
+    "dir --replicate dir/a.db=a": /without a path/,
+    "dir --replicate ..=a": /without a path/,
+    "dir --replicate a.db-wal=a": /only the database file/,
+    "dir --replicate a=x --replicate b=x": /only once/,
+    "dir --replicate a=x --replicate a=y": /only once/,
+    "dir --replicate a=x app --url b": /"app" is not expected; put the command after --/,
+    "--replicate a=x -- app serve": /missing required argument 'directory'/,
+  };
+  for (const [line, message] of Object.entries(cases)) throws(() => parse(line), message, line);
+});

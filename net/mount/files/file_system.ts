@@ -1,0 +1,165 @@
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import {
+  attributeReply,
+  Caching,
+  directoryReply,
+  fileSystemReply,
+  initReply,
+  openReply,
+  type Reply,
+  type Words,
+} from "../fuse/replies.ts";
+import { Op, type Request } from "../fuse/request.ts";
+import type { DirectoryEntry } from "../system/descriptor.ts";
+import { At, Errno, Open, type RawText } from "../system/libc.ts";
+import type { OpenFile } from "./inode.ts";
+import type { Link } from "./local_inode.ts";
+import { LockRequests } from "./lock_requests.ts";
+import type { Namespace } from "./namespace.ts";
+
+/** Decodes each FUSE request, and passes it to a name, an inode or an open file. */
+export class FileSystem {
+  readonly #names: Namespace;
+  readonly #locks = new LockRequests();
+  readonly #files = new Map<number, OpenFile>();
+  /** The entries of each open directory, as of the last read from its start. */
+  readonly #listings = new Map<number, readonly DirectoryEntry[]>();
+  #lastHandle = 0;
+
+  constructor(names: Namespace) {
+    this.#names = names;
+  }
+
+  handle(request: Request): MaybePromise<Reply> {
+    switch (request.op) {
+      case Op.init:
+        return initReply();
+      case Op.statfs:
+        return fileSystemReply(this.#names.root.use((root) => root.fileSystem()));
+      case Op.interrupt:
+        return this.#locks.interrupt(request.u64(0));
+      case Op.forget:
+        this.#names.forget(request.inode, request.u64(0));
+        return null;
+      case Op.batchForget:
+        for (let i = 0; i < request.u32(0); i++) {
+          this.#names.forget(request.u64(8 + 16 * i), request.u64(16 + 16 * i));
+        }
+        return null;
+      default:
+        return this.#handleFile(request);
+    }
+  }
+
+  #handleFile(request: Request): MaybePromise<Reply> {
+    const inode = this.#names.inode(request.inode);
+    switch (request.op) {
+      case Op.setlk:
+        return this.#locks.set(inode, request.lock());
+      case Op.setlkw:
+        return this.#locks.setOrWait(inode, request.lock(), request.id);
+      case Op.getlk:
+        return this.#locks.test(inode, request.lock());
+      case Op.read:
+        return this.#fileOf(request).read(request.u64(8), request.u32(16));
+      case Op.write: {
+        const length = request.u32(16);
+        return andThen(
+          this.#fileOf(request).write(request.u64(8), request.bytes(40, length)),
+          () => [length, 0],
+        );
+      }
+      case Op.fsync:
+      case Op.fsyncdir:
+        return this.#fileOf(request).sync();
+      case Op.fallocate:
+        return this.#fileOf(request).allocate(request.u64(8), request.u64(16), request.u32(24));
+      case Op.getattr:
+        return attributeReply(inode.status());
+      case Op.setattr: {
+        const changes = request.changes();
+        const file = changes.handle === undefined ? undefined : this.#files.get(changes.handle);
+        return andThen(inode.change(changes, file), () => attributeReply(inode.status()));
+      }
+      case Op.open:
+        return this.#opened(inode.open(request.u32(0)));
+      case Op.opendir:
+        return this.#opened({ ...inode.open(Open.RDONLY), caching: Caching.fresh });
+      case Op.flush: {
+        const owner = request.lockOwner(16);
+        return this.#locks.close(inode, (lock) => lock.owner === owner);
+      }
+      case Op.release:
+      case Op.releasedir: {
+        const handle = request.u64(0);
+        this.#fileOf(request).close();
+        this.#files.delete(handle);
+        this.#listings.delete(handle);
+        // Only open file description locks remain after the flush.
+        return this.#locks.close(inode, (lock) => lock.handle === handle);
+      }
+      default:
+        return this.#handleName(request);
+    }
+  }
+
+  #handleName(request: Request): MaybePromise<Reply> {
+    const names = this.#names;
+    const { caller } = request;
+    const linkOf = (name: RawText, id = request.inode): Link => ({ parent: names.localInode(id), name });
+    const linkAt = (at: number): Link => linkOf(request.name(at));
+    switch (request.op) {
+      case Op.lookup:
+        return names.lookup(linkAt(0));
+      case Op.create: {
+        const { entry, file } = names.create(linkAt(16), caller, request.u32(4), request.u32(0));
+        return [...entry, ...this.#opened(file)];
+      }
+      case Op.mkdir:
+        return names.make(linkAt(8), (tree, link) => tree.makeDirectory(link, caller, request.u32(0)));
+      case Op.mknod:
+        return names.make(
+          linkAt(16),
+          (tree, link) => tree.makeNode(link, caller, request.u32(0), request.u32(4)),
+        );
+      case Op.symlink:
+        return names.make(linkAt(0), (tree, link) => tree.makeSymlink(link, caller, request.twoNames(0)[1]));
+      case Op.link:
+        return names.make(linkAt(8), (tree, link) => tree.makeLink(link, names.localInode(request.u64(0))));
+      case Op.unlink:
+        return names.remove(linkAt(0), 0);
+      case Op.rmdir:
+        return names.remove(linkAt(0), At.REMOVEDIR);
+      case Op.rename:
+      case Op.rename2: {
+        const hasFlags = request.op === Op.rename2;
+        const [from, to] = request.twoNames(hasFlags ? 16 : 8);
+        return names.rename(linkOf(from), linkOf(to, request.u64(0)), hasFlags ? request.u32(8) : 0);
+      }
+      case Op.readlink:
+        return names.localInode(request.inode).use((link) => link.readLink());
+      case Op.readdir:
+        return this.#readDirectory(request);
+      default:
+        return Errno.NOSYS;
+    }
+  }
+
+  #readDirectory(request: Request): Reply {
+    const handle = request.u64(0);
+    const first = request.u64(8);
+    const listed = first === 0 ? undefined : this.#listings.get(handle);
+    const entries = listed ?? this.#names.list(this.#names.localInode(request.inode));
+    this.#listings.set(handle, entries);
+    return directoryReply(entries, first, request.u32(16));
+  }
+
+  #opened(file: OpenFile): Words {
+    this.#files.set(++this.#lastHandle, file);
+    return openReply(this.#lastHandle, file.caching);
+  }
+
+  #fileOf(request: Request): OpenFile {
+    return this.#files.get(request.u64(0))!;
+  }
+}

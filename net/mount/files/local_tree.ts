@@ -1,0 +1,130 @@
+import type { Caller } from "../fuse/request.ts";
+import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
+import { At, checked, cString, Errno, hasErrno, libc, Open, type RawText, Syscall } from "../system/libc.ts";
+import { identityOf, type Link, LocalInode } from "./local_inode.ts";
+
+const RENAME_EXCHANGE = 2;
+const SET_ID_BITS = 0o6000;
+
+/** The names on the local disk, and the inodes that they lead to. */
+export class LocalTree {
+  readonly root: LocalInode;
+  readonly #newId: () => number;
+  /** Hard links share an inode, so that they also share the kernel's cache and their locks. */
+  readonly #byIdentity = new Map<string, LocalInode>();
+
+  constructor(directory: Descriptor, newId: () => number) {
+    this.#newId = newId;
+    this.root = new LocalInode(newId(), identityOf(directory.status()));
+    this.root.descriptors.add(directory);
+  }
+
+  find(link: Link): LocalInode | undefined {
+    const status = statusOf(link);
+    if (status === undefined) return undefined;
+    const identity = identityOf(status);
+    const inode = this.#byIdentity.get(identity) ?? new LocalInode(this.#newId(), identity);
+    this.#byIdentity.set(identity, inode);
+    const isDirectory = (status.mode & Mode.TYPE) === Mode.DIRECTORY;
+    inode.links = isDirectory ? [link] : [link, ...without(inode.links, link)];
+    return inode;
+  }
+
+  forget(inode: LocalInode): void {
+    if (this.#byIdentity.get(inode.identity) === inode) this.#byIdentity.delete(inode.identity);
+  }
+
+  create(link: Link, caller: Caller, mode: number, flags: number): Descriptor {
+    const all = flags & Open.ACCMODE | Open.CREAT | Open.EXCL;
+    return make(link, caller, (directory) => directory.child(link.name, all, mode & ~SET_ID_BITS));
+  }
+
+  makeDirectory(link: Link, caller: Caller, mode: number): void {
+    make(link, caller, ({ number }) => checked(libc.mkdirat(number, cString(link.name), mode)));
+  }
+
+  /** Creates a socket, a pipe or an empty file. */
+  makeNode(link: Link, caller: Caller, mode: number, device: number): void {
+    const name = cString(link.name);
+    make(
+      link,
+      caller,
+      ({ number }) => checked(libc.syscall(Syscall.mknodat, number, name, mode & ~SET_ID_BITS, device)),
+    );
+  }
+
+  makeSymlink(link: Link, caller: Caller, target: RawText): void {
+    make(link, caller, ({ number }) => checked(libc.symlinkat(cString(target), number, cString(link.name))));
+  }
+
+  makeLink({ parent, name }: Link, inode: LocalInode): void {
+    inode.use(({ path }) =>
+      parent.use(({ number }) =>
+        checked(libc.linkat(At.FDCWD, cString(path), number, cString(name), At.SYMLINK_FOLLOW))
+      )
+    );
+  }
+
+  /** @param flags as for `unlinkat` */
+  remove(link: Link, flags: number): void {
+    const inode = this.#known(link);
+    link.parent.use(({ number }) => checked(libc.unlinkat(number, cString(link.name), flags)));
+    this.#relink(inode, link, undefined);
+  }
+
+  /** @param flags as for `renameat2` */
+  rename(from: Link, to: Link, flags: number): void {
+    const moved = this.#known(from);
+    const replaced = this.#known(to);
+    from.parent.use((source) =>
+      to.parent.use((target) =>
+        checked(libc.renameat2(source.number, cString(from.name), target.number, cString(to.name), flags))
+      )
+    );
+    this.#relink(replaced, to, (flags & RENAME_EXCHANGE) === 0 ? undefined : from);
+    this.#relink(moved, from, to);
+  }
+
+  #known(link: Link): LocalInode | undefined {
+    const status = statusOf(link);
+    return status && this.#byIdentity.get(identityOf(status));
+  }
+
+  #relink(inode: LocalInode | undefined, from: Link, to: Link | undefined): void {
+    if (inode === undefined) return;
+    inode.links = without(inode.links, from);
+    if (to !== undefined) inode.links.unshift(to);
+    // The disk may give its number to a new file.
+    if (inode.links.length === 0) this.forget(inode);
+  }
+}
+
+function without(links: readonly Link[], { parent, name }: Link): Link[] {
+  return links.filter((link) => link.parent !== parent || link.name !== name);
+}
+
+function statusOf({ parent, name }: Link): FileStatus | undefined {
+  try {
+    return parent.use((directory) => directory.status(name));
+  } catch (error) {
+    if (hasErrno(error, Errno.NOENT)) return undefined;
+    throw error;
+  }
+}
+
+/** Creates an entry as the caller would have: with its umask, which the kernel applied, and as its owner. */
+function make<T>({ parent, name }: Link, { uid, gid }: Caller, work: (directory: Descriptor) => T): T {
+  return parent.use((directory) => {
+    const umask = libc.umask(0);
+    try {
+      const result = work(directory);
+      if (libc.geteuid() === 0 && uid !== 0) {
+        using created = directory.child(name, Open.PATH | Open.NOFOLLOW);
+        created.chown(uid, (directory.status().mode & Mode.SETGID) === 0 ? gid : -1);
+      }
+      return result;
+    } finally {
+      libc.umask(umask);
+    }
+  });
+}

@@ -1,0 +1,175 @@
+import { existsSync, rmSync, type Stats } from "node:fs";
+import { constants } from "node:os";
+import { dirname } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { messageOf } from "../../core/base/thrown.ts";
+import { SIDES } from "../../core/mount/mounted_database.ts";
+import type { PageTransaction, RemoteDatabase } from "../../core/mount/remote_database.ts";
+import { HEADER_BYTES, pageCountOf, pageSizeOf, settlePageCount } from "../../core/pages/database_header.ts";
+import { presentToMount } from "../../core/pages/external_mark.ts";
+import { type Placeholder, statusOf, syncPath } from "./placeholder.ts";
+import { Descriptor } from "./system/descriptor.ts";
+import { checked, Errno, hasErrno, libc, Open, toRaw } from "./system/libc.ts";
+
+const Fcntl = { SETSIG: 10, SETLEASE: 1024, GETLEASE: 1025, WRLCK: 1 } as const;
+const IN_USE = "another process has it open; stop the application, and run the command again";
+
+/**
+ * Moves a local database into the cluster, as one transaction. The file keeps its name until the cluster has it,
+ * so an interruption loses nothing. A repeated import continues only if both copies are identical.
+ */
+export class LocalImport {
+  readonly #placeholder: Placeholder;
+  readonly #original: Stats;
+  readonly #path: string;
+
+  constructor(placeholder: Placeholder, original: Stats) {
+    this.#placeholder = placeholder;
+    this.#original = original;
+    this.#path = placeholder.path;
+  }
+
+  get keptPath(): string {
+    return `${this.#path}.before-walraft`;
+  }
+
+  /** Checks the file and recovers it. Call this before acquiring the lease, which marks the cluster's database. */
+  prepare(clusterHasData: boolean): void {
+    try {
+      if (clusterHasData && !existsSync(this.#startedPath)) throw this.#twoCopies();
+      if (statusOf(this.keptPath) !== undefined) {
+        throw new Error(`${this.keptPath} already exists; move it away`);
+      }
+      this.#recover();
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  async run(remote: RemoteDatabase, signal: AbortSignal): Promise<void> {
+    try {
+      using file = openUnused(this.#path);
+      // The application may have run since `prepare`.
+      if (["wal", "journal"].some((side) => statusOf(`${this.#path}-${side}`)?.size)) throw new Error(IN_USE);
+      const transaction = transactionOf(file, signal);
+      if (remote.pageCount === 0) {
+        Deno.mkdirSync(this.#startedPath, { recursive: true });
+        syncPath(dirname(this.#path));
+        await remote.commit(transaction);
+      } else if (!await isIdentical(transaction, remote)) {
+        throw this.#twoCopies();
+      }
+      requireUnused(file);
+      Deno.renameSync(this.#path, this.keptPath);
+      this.#placeholder.record(this.#original);
+      rmSync(this.#startedPath, { recursive: true, force: true });
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  /** An empty directory that exists from the start of the upload until the import is complete. */
+  get #startedPath(): string {
+    return `${this.#path}.walraft-importing`;
+  }
+
+  /** Lets SQLite roll back a hot journal, or copy the WAL into the file. */
+  #recover(): void {
+    openUnused(this.#path).close();
+    const database = new DatabaseSync(this.#path);
+    try {
+      database.exec(
+        "PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE; COMMIT; PRAGMA wal_checkpoint(TRUNCATE)",
+      );
+    } finally {
+      database.close();
+    }
+    using _unused = openUnused(this.#path);
+    if (statusOf(`${this.#path}-wal`)?.size) throw new Error(IN_USE);
+    for (const side of SIDES) rmSync(`${this.#path}-${side}`, { force: true });
+  }
+
+  #twoCopies(): Error {
+    return new Error(
+      `the cluster already has a database ${this.#placeholder.database}; ` +
+        "to use that one, move the local file away, and to use the local file, choose another database name",
+    );
+  }
+
+  #failure(cause: unknown): Error {
+    return new Error(`Cannot import ${this.#path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** Removes a file of zero bytes, which setup scripts create for SQLite. It holds no data. */
+export function removeEmptyFile(path: string): void {
+  try {
+    using file = openUnused(path);
+    if (file.status().size === 0) Deno.removeSync(path);
+  } catch (cause) {
+    throw new Error(`Cannot mount ${path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/**
+ * Opens a file with a write lease, which Linux grants only if no other process has the file open. SQLite's own
+ * locks would not reveal an idle connection.
+ */
+function openUnused(path: string): Descriptor {
+  const file = Descriptor.open(toRaw(path), Open.RDONLY | Open.NOFOLLOW);
+  try {
+    // Another open sends this signal. The default, SIGIO, would end the process.
+    checked(libc.fcntl(file.number, Fcntl.SETSIG, constants.signals.SIGURG));
+    checked(libc.fcntl(file.number, Fcntl.SETLEASE, Fcntl.WRLCK));
+    return file;
+  } catch (cause) {
+    file.close();
+    if (hasErrno(cause, Errno.AGAIN)) throw new Error(IN_USE);
+    throw new Error(
+      `the kernel does not report whether it is in use (${messageOf(cause)}); ` +
+        "run as the file's owner, with the directory on a local disk",
+    );
+  }
+}
+
+function requireUnused(file: Descriptor): void {
+  if (libc.fcntl(file.number, Fcntl.GETLEASE, 0) !== Fcntl.WRLCK) throw new Error(IN_USE);
+}
+
+function transactionOf(file: Descriptor, signal: AbortSignal): PageTransaction {
+  const header = new Uint8Array(HEADER_BYTES);
+  file.readAt(header, 0);
+  const pageSize = pageSizeOf(header);
+  if (pageSize === undefined) throw new Error("it is not a SQLite database; move it away");
+  const pageCount = pageCountOf(header, Math.ceil(file.status().size / pageSize));
+  return {
+    pageSize,
+    pageCount,
+    pageNumbers: Array.from({ length: pageCount }, (_, index) => index + 1),
+    read(index, into): void {
+      if (signal.aborted) throw new Error("the import was interrupted; run the command again");
+      if (file.readAt(into, index * pageSize) < pageSize) {
+        throw new Error(`it ends within page ${index + 1} of ${pageCount}; restore it from a backup`);
+      }
+      if (index === 0) {
+        settlePageCount(into, pageCount);
+        // The file may be a backup of a mounted database.
+        presentToMount(into);
+      }
+      requireUnused(file);
+    },
+  };
+}
+
+async function isIdentical(
+  { pageSize, pageCount, read }: PageTransaction,
+  remote: RemoteDatabase,
+): Promise<boolean> {
+  if (pageCount !== remote.pageCount) return false;
+  const page = new Uint8Array(pageSize);
+  for (let index = 0; index < pageCount; index++) {
+    read(index, page);
+    if (!await remote.hasPage(index + 1, page)) return false;
+  }
+  return true;
+}

@@ -1,0 +1,144 @@
+/** Takes a mount from its checks through the standby to its lease. `serve_mount.ts` then runs it. */
+import { NodeError } from "../../core/base/errors.ts";
+import { SystemClock } from "../../core/host/system_clock.ts";
+import { acquireLease, type Lease } from "../../core/mount/lease.ts";
+import { MountedDatabase } from "../../core/mount/mounted_database.ts";
+import { RemoteDatabase } from "../../core/mount/remote_database.ts";
+import type { MountRequest } from "../../core/service/mounts.ts";
+import type { Replica } from "./files/replicated_inode.ts";
+import { attach, detachStopped } from "./fuse/mount_point.ts";
+import { LocalImport, removeEmptyFile } from "./local_import.ts";
+import { claimDirectory } from "./mount_directory.ts";
+import type { MountContext, MountOptions, ReplicatedFile } from "./mount_options.ts";
+import { localDatabaseError, Placeholder } from "./placeholder.ts";
+import { serveMount } from "./serve_mount.ts";
+import { requireProgram } from "./supervised_command.ts";
+import { readProcFile } from "./system/descriptor.ts";
+import { bootTimeMs } from "./system/libc.ts";
+import { disableDebuggerSignal } from "./system/signals.ts";
+import { SpillFile } from "./system/spill_file.ts";
+
+/** A mount's databases share this much page cache, in addition to the kernel's. */
+const CACHE_BYTES = 32 * 1024 * 1024;
+/** With the host name, this stays within the cluster's limit for an owner's name. */
+const HOLDER_PATH_LENGTH_MAX = 180;
+
+interface PlannedFile extends ReplicatedFile {
+  readonly placeholder: Placeholder;
+  readonly pendingImport: LocalImport | undefined;
+}
+
+/** Runs a mount until it ends, and returns the exit code. */
+export async function runMount(options: MountOptions, context: MountContext): Promise<number> {
+  disableDebuggerSignal();
+  const directory = claimDirectory(options.directory);
+  if (options.command[0] !== undefined) requireProgram(options.command[0]);
+  // A standby must learn now that it cannot mount, and not during a takeover.
+  attach(directory.path, options.allowsOthers).close();
+  detachStopped(directory.path);
+  const files: PlannedFile[] = [];
+  for (const file of options.files) files.push(await plan(directory.path, file, options, context));
+
+  const lease = await waitForLease(directory.path, files, options, context);
+  if (lease === undefined) return 0;
+  try {
+    const replicas: Replica[] = [];
+    for (const file of files) {
+      replicas.push(await openReplica(file, lease, CACHE_BYTES / files.length, context));
+    }
+    return context.signal.aborted ? 0 : await serveMount({ directory, replicas, lease }, options, context);
+  } finally {
+    await lease.release();
+  }
+}
+
+async function plan(
+  directory: string,
+  file: ReplicatedFile,
+  { imports }: MountOptions,
+  context: MountContext,
+): Promise<PlannedFile> {
+  const placeholder = new Placeholder(`${directory}/${file.name}`, file.database);
+  const local = placeholder.inspect();
+  if (local?.size === 0) removeEmptyFile(placeholder.path);
+  if (!local?.size) return { ...file, placeholder, pendingImport: undefined };
+  if (!imports) throw localDatabaseError(placeholder.path);
+  const pendingImport = new LocalImport(placeholder, local);
+  pendingImport.prepare((await context.pageCountOf(file.database) ?? 0) > 0);
+  return { ...file, placeholder, pendingImport };
+}
+
+async function waitForLease(
+  directory: string,
+  files: readonly PlannedFile[],
+  { timeoutMs }: MountOptions,
+  context: MountContext,
+): Promise<Lease | undefined> {
+  const { cluster, signal, report } = context;
+  const clock = new SystemClock();
+  const key = crypto.randomUUID();
+  const holder = holderName(directory);
+  const request = (): MountRequest => ({
+    key,
+    holder,
+    databases: files.map(({ database, placeholder }) => ({
+      name: database,
+      mayCreate: !placeholder.hasRecord,
+    })),
+  });
+  let wasStandby: boolean | undefined;
+  const onWait = async ({ code, message }: NodeError): Promise<void> => {
+    const isStandby = code === "database_mounted";
+    if (isStandby === wasStandby) return;
+    wasStandby = isStandby;
+    if (isStandby) await protectStandby(files, context);
+    report(`Waiting ${isStandby ? "as a standby" : "for the cluster"}: ${message}`);
+  };
+  try {
+    const ports = { cluster, clock: { nowMs: bootTimeMs, after: clock.after.bind(clock) } };
+    return await acquireLease(ports, { request, onWait, timeoutMs, signal });
+  } catch (cause) {
+    const recorded = files.filter(({ placeholder }) => placeholder.hasRecord);
+    if (!(cause instanceof NodeError) || cause.code !== "database_not_found" || recorded.length === 0) {
+      throw cause;
+    }
+    throw new Error(
+      `${cause.message}. It existed before, so check --url, or restore it. To start with an empty database, ` +
+        `remove its placeholder (${recorded.map(({ placeholder }) => placeholder.path).join(", ")})`,
+      { cause },
+    );
+  }
+}
+
+function holderName(directory: string): string {
+  const host = readProcFile("/proc/sys/kernel/hostname").trim();
+  return `${host}:${directory.slice(-HOLDER_PATH_LENGTH_MAX)}`.replace(/\p{C}/gu, "?");
+}
+
+/** A standby's directory needs its placeholders too, although it may not mount for months. */
+async function protectStandby(files: readonly PlannedFile[], context: MountContext): Promise<void> {
+  for (const { database, placeholder, pendingImport } of files) {
+    if (pendingImport !== undefined || placeholder.hasRecord) continue;
+    if (await context.pageCountOf(database) === undefined) placeholder.create();
+    else placeholder.record();
+  }
+}
+
+async function openReplica(
+  file: PlannedFile,
+  lease: Lease,
+  cacheBytes: number,
+  { report, signal }: MountContext,
+): Promise<Replica> {
+  const { name, placeholder, pendingImport } = file;
+  const remote = await RemoteDatabase.open(lease, file.database, cacheBytes);
+  if (pendingImport !== undefined) {
+    report(`Importing ${placeholder.path} as ${file.database}`);
+    await pendingImport.run(remote, signal);
+    report(`Imported ${name}; the original is now ${pendingImport.keptPath}`);
+  }
+  placeholder.record();
+  const spillDirectory = placeholder.open();
+  const database = new MountedDatabase(remote, { open: () => new SpillFile(spillDirectory) });
+  return { name, database, access: placeholder.openRecord(), report };
+}

@@ -1,0 +1,109 @@
+import { constants } from "node:os";
+import { sleepUntil } from "../../core/base/async/sleep.ts";
+import type { Milliseconds } from "../../core/base/ids.ts";
+import type { Clock } from "../../core/base/ports.ts";
+import { messageOf } from "../../core/base/thrown.ts";
+import { callerEnvironment } from "./caller_environment.ts";
+import { Descriptor } from "./system/descriptor.ts";
+import { cString, libc, Open, toRaw } from "./system/libc.ts";
+import { onSignal, type Signal } from "./system/signals.ts";
+import { spawnInSession } from "./system/spawn.ts";
+
+const PR_SET_CHILD_SUBREAPER = 36;
+const WNOHANG = 1;
+const X_OK = 1;
+
+/** Terminals and service managers send these signals to every process. */
+const GROUP_SIGNALS = ["SIGINT", "SIGTERM", "SIGQUIT", "SIGWINCH"] as const;
+/** These usually ask a server to reload, and would kill its workers. */
+const PROCESS_SIGNALS = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
+
+/** Reads a process group's ID, and kills the group when the input closes, as it does if the mount is killed. */
+const WATCHDOG = 'trap "" HUP INT TERM; read group || exit; read end; kill -s KILL -- "-$group" 2>/dev/null';
+
+/** Throws unless the program exists, so that a standby does not find out during a takeover. */
+export function requireProgram(program: string): void {
+  const directories = (Deno.env.get("PATH") ?? "/bin:/usr/bin").split(":");
+  const paths = program.includes("/")
+    ? [program]
+    : directories.map((directory) => `${directory || "."}/${program}`);
+  if (paths.some((path) => libc.access(cString(toRaw(path)), X_OK) === 0)) return;
+  throw new Error(`Cannot run ${program}: it is missing or not executable; check its name and PATH`);
+}
+
+/** The application, in a process group that never outlives the mount. A process can supervise only one. */
+export class SupervisedCommand {
+  readonly #pid: number;
+  readonly #watchdog: number;
+  readonly #exited = Promise.withResolvers<number>();
+  #hasExited = false;
+  #isTerminating = false;
+  #isKilled = false;
+
+  /** @param directory the working directory, if it must be entered again because the mount now covers it */
+  static async start(command: readonly string[], directory: string | undefined): Promise<SupervisedCommand> {
+    // Orphans must be reaped here, or a container without an init process would keep them in the group.
+    libc.prctl(PR_SET_CHILD_SUBREAPER, 1n);
+    const [input, lifeline] = Descriptor.pair(Open.CLOEXEC);
+    try {
+      const watchdog = await spawnInSession(["/bin/sh", "-c", WATCHDOG], { environment: [], input });
+      const options = { environment: callerEnvironment(), directory: directory && toRaw(directory) };
+      const pid = await spawnInSession(command.map(toRaw), options);
+      const line = new TextEncoder().encode(`${pid}\n`);
+      libc.write(lifeline.number, line, BigInt(line.length));
+      return new SupervisedCommand(pid, watchdog);
+    } catch (cause) {
+      throw new Error(`Cannot run ${command[0]}: ${messageOf(cause)}`, { cause });
+    } finally {
+      input.close();
+    }
+  }
+
+  constructor(pid: number, watchdog: number) {
+    this.#pid = pid;
+    this.#watchdog = watchdog;
+    for (const signal of GROUP_SIGNALS) onSignal(signal, () => this.signal(signal));
+    for (const signal of PROCESS_SIGNALS) {
+      onSignal(signal, () => {
+        if (!this.#hasExited) libc.kill(pid, constants.signals[signal]);
+      });
+    }
+    // Ctrl-Z would stop only the mount, and cost it the lease.
+    onSignal("SIGTSTP", () => {});
+    Deno.addSignalListener("SIGCHLD", () => this.#reap());
+    this.#reap();
+  }
+
+  /** Resolves with the exit code, or with 128 plus the signal's number, as in a shell. */
+  get exited(): Promise<number> {
+    return this.#exited.promise;
+  }
+
+  /** Signals the whole process group. */
+  signal(signal: Signal): void {
+    this.#isTerminating ||= signal === "SIGTERM";
+    if (!this.#isKilled) libc.kill(-this.#pid, constants.signals[signal]);
+  }
+
+  /** Terminates the processes that remain in the group, and kills them after the grace period. */
+  async stop(clock: Pick<Clock, "after" | "nowMs">, graceMs: Milliseconds): Promise<void> {
+    if (!this.#isTerminating) this.signal("SIGTERM");
+    await sleepUntil(clock, () => this.#isKilled || libc.kill(-this.#pid, 0) < 0, clock.nowMs() + graceMs);
+    if (this.#isKilled) return;
+    this.signal("SIGKILL");
+    this.#isKilled = true;
+    libc.kill(this.#watchdog, constants.signals.SIGKILL);
+  }
+
+  #reap(): void {
+    const status = new Int32Array(1);
+    while (true) {
+      const pid = libc.waitpid(-1, status, WNOHANG);
+      if (pid <= 0) return;
+      if (pid !== this.#pid) continue;
+      const signal = status[0]! & 0x7f;
+      this.#hasExited = true;
+      this.#exited.resolve(signal === 0 ? status[0]! >> 8 : 128 + signal);
+    }
+  }
+}

@@ -1,0 +1,149 @@
+/** The mount's directory and command: imports, placeholders, other files, signals and permissions. */
+import { match, ok, rejects, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { insertRows, script, ShellConnection, sqlite } from "./connections.ts";
+import { lacksFuse, MountProcess, type MountSettings } from "./mount_process.ts";
+
+const ignore = await lacksFuse();
+const IMPORT = { args: ["--import"] };
+
+/** Its output must be the same on a mount as on the local disk. */
+const FILE_OPERATIONS = `
+  mkdir files; cd files; umask 002; mkdir -p a/b; seq 100000 >a/b/big; echo more >>a/b/big
+  ln a/b/big hard; ln -s a/b soft; mv a c; echo last >>hard; cksum c/b/big; rm hard; tail -n 2 c/b/big
+  touch -h -d @5 soft; stat -c %Y soft; readlink soft; mkfifo pipe; printf x >"$(printf 'odd \\377')"
+  echo one >1; echo two >2; exec 3<1; mv 2 1; cat - 1 <&3; chmod 640 1; truncate -s 2 1; fallocate -l 9000 3
+  touch -d @-1000000.5 1; stat -c '%.9Y' 1; sync 1 .; rmdir c || true; cat missing || true
+  mkdir many; (cd many; seq -f 'a-long-name-%g' 700 | xargs touch; ls | cksum); rm -r many
+  printf '#!/bin/sh\\necho ran\\n' >program; chmod +x program; ./program; flock 1 flock -n 1 true || echo locked
+  sqlite3 local.db 'PRAGMA journal_mode = wal; CREATE TABLE t (x); BEGIN IMMEDIATE' \\
+    '.system sqlite3 local.db "BEGIN IMMEDIATE"' 'INSERT INTO t VALUES (7); COMMIT; SELECT * FROM t'
+  python3 -c 'import fcntl, os, signal
+f = open("1", "r+"); fcntl.lockf(f, fcntl.LOCK_EX); r, w = os.pipe()
+if os.fork(): os.read(r, 1); f.close(); os.wait(); exit()
+signal.signal(signal.SIGALRM, lambda *_: os.write(w, b"x")); signal.setitimer(0, 0.05)
+fcntl.lockf(f, fcntl.LOCK_EX); print("granted")'
+  find . ! -type d -printf '%p %y %m %n %s\\n' | sort`;
+
+async function failureOf(cluster: ProcessCluster, database: string, settings: MountSettings = {}) {
+  const mount = new MountProcess(cluster, database, settings);
+  strictEqual(await mount.ended, 1, mount.log);
+  return mount.log;
+}
+
+function localFile(cluster: ProcessCluster, directory: string) {
+  Deno.mkdirSync(`${cluster.directory}/${directory}`);
+  return `${cluster.directory}/${directory}/app.db`;
+}
+
+const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
+  async "other files behave as on the local disk, and stay there"(cluster) {
+    await using mount = await MountProcess.start(cluster, "other", { directory: "with space" });
+    match(mount.log, /experimental.*other files in it are not replicated/);
+    strictEqual(
+      await script(mount.directory, FILE_OPERATIONS),
+      await script(cluster.directory, FILE_OPERATIONS),
+    );
+    strictEqual(await script(mount.directory, "ls -p"), "app.db\nfiles/");
+    match(await failureOf(cluster, "other", { directory: "with space" }), /another walraft mount/);
+    strictEqual(await mount.stop(), 0);
+    strictEqual(await sqlite(`${mount.directory}/files/local.db`, "SELECT x FROM t"), "7");
+    await cluster.nodes[0]!.request("DELETE", "/v1/databases/other");
+    match(await failureOf(cluster, "other", { directory: "with space" }), /existed before, so check --url/);
+  },
+  async "--import rejects a file in use, and recovers its journal or WAL"(cluster) {
+    for (const journal of ["delete", "wal"]) {
+      const file = localFile(cluster, journal);
+      await using writer = new ShellConnection(file);
+      await writer.run(`PRAGMA journal_mode = ${journal}; CREATE TABLE t (x, pad); ${insertRows(1_000)}`);
+      Deno.chmodSync(file, 0o600);
+      match(await failureOf(cluster, journal, IMPORT), /another process has it open/);
+      await writer.run(`PRAGMA cache_size = 5; BEGIN; UPDATE t SET x = 0`);
+      await writer.kill();
+      await using mount = await MountProcess.start(cluster, journal, IMPORT);
+      for (const path of [file, `${file}.before-walraft`]) {
+        strictEqual(await sqlite(path, "PRAGMA journal_mode; SELECT sum(x) FROM t"), `${journal}\n500500`);
+      }
+      strictEqual(await mount.stored("SELECT sum(x) FROM t"), "500500");
+      strictEqual(Deno.statSync(file).mode! & 0o777, 0o600);
+    }
+  },
+  async "a local database is never hidden, and never replaces or marks the cluster's"(cluster) {
+    const file = localFile(cluster, "main");
+    await sqlite(file, "CREATE TABLE t (x)");
+    await cluster.nodes[0]!.execute("CREATE TABLE t (x)");
+    match(await failureOf(cluster, "main"), /it is a local database.*--import/);
+    match(await failureOf(cluster, "main", IMPORT), /cluster already has a database main/);
+    Deno.renameSync(file, `${file}-wal`);
+    match(await failureOf(cluster, "main"), /app.db-wal belongs to a local database/);
+    match(
+      await failureOf(cluster, "main", { args: ["--", "no-such-program"] }),
+      /Cannot run no-such-program/,
+    );
+    strictEqual((await cluster.nodes[0]!.execute("INSERT INTO t VALUES (1)")).status, 200);
+  },
+  async "an interrupted import finishes only if the file is unchanged"(cluster) {
+    const file = localFile(cluster, "again");
+    await sqlite(file, "CREATE TABLE t (x); INSERT INTO t VALUES (1)");
+    const original = Deno.readFileSync(file);
+    await using killed = new MountProcess(cluster, "again", { ...IMPORT, isFaulty: true });
+    killed.fault = "hold";
+    await eventually("the upload arrives", async () => await killed.stored("SELECT x FROM t") === "1");
+    await killed.stop("SIGKILL");
+    await sqlite(file, "UPDATE t SET x = 2");
+    match(await failureOf(cluster, "again", IMPORT), /cluster already has/);
+    Deno.writeFileSync(file, original);
+    await using mount = await MountProcess.start(cluster, "again", IMPORT);
+    strictEqual(await script(mount.directory, "ls"), "app.db\napp.db.before-walraft");
+  },
+  async "the command gets its arguments, environment, directory and signals, and sets the exit code"(
+    cluster,
+  ) {
+    const cwd = `${cluster.directory}/command`;
+    Deno.writeTextFileSync(localFile(cluster, "command"), "");
+    const text = `#!/bin/sh
+      for name in HUP USR1 USR2; do trap "echo got $name" $name; done; trap 'exit 42' TERM
+      sqlite3 app.db 'CREATE TABLE t (x)'; echo "started $* $OWN \${WALRAFT_TOKEN-unset}"
+      while :; do sleep 600 & wait; done`;
+    Deno.writeTextFileSync(`${cwd}/program`, text, { mode: 0o755 });
+    const args = ["--", "./program", "--import", "127.0.0.1:1", "--help"];
+    await using mount = await MountProcess.start(cluster, "command", {
+      args,
+      cwd,
+      env: { OWN: "é", WALRAFT_TOKEN: "a-secret-of-some-length" },
+    });
+    strictEqual((await mount.logged(/started (.*)\n/))[1], "--import 127.0.0.1:1 --help é unset");
+    strictEqual(await mount.stored("SELECT name FROM sqlite_schema"), "t");
+    for (const name of ["HUP", "USR1", "USR2"] as const) {
+      mount.signal(`SIG${name}`);
+      await mount.logged(new RegExp(`got ${name}`));
+    }
+    strictEqual(await mount.stop(), 42);
+    ok(!/Debugger/.test(mount.log), mount.log);
+    ok(existsSync(`${mount.file}/walraft-mount-1.txt`));
+  },
+};
+
+Deno.test("mount: the directory and the command", { ignore }, async (t) => {
+  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  for (const [name, run] of Object.entries(CASES)) await t.step(name, () => run(cluster));
+  await t.step({
+    name: "other users need --allow-other, and then the files' permissions",
+    ignore: Deno.uid() !== 0,
+    async fn() {
+      const other = "setpriv --reuid 65534 --regid 65534 --clear-groups";
+      await script(cluster.directory, "chmod 755 .; mkdir -m 777 shared");
+      await using closed = await MountProcess.start(cluster, "shared");
+      await rejects(script(closed.directory, `${other} cat app.db`), /Permission denied/);
+      await closed.stop();
+      await using open = await MountProcess.start(cluster, "shared", { args: ["--allow-other"] });
+      const write = `${other} sqlite3 app.db 'PRAGMA journal_mode = wal; CREATE TABLE t (x)'`;
+      await rejects(script(open.directory, write), /readonly/);
+      strictEqual(
+        await script(open.directory, `chown 65534 app.db; ${write}; ${other} touch new; stat -c %u new`),
+        "wal\n65534",
+      );
+    },
+  });
+});

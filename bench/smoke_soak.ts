@@ -6,6 +6,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { skipsTests } from "../tests/support/installed_program.ts";
 import { STABLE_LEADER } from "../tests/cluster/process_cluster.ts";
+import { lacksFuse } from "../tests/mount/mount_process.ts";
 import { isLitestreamMissing } from "../tests/support/litestream.ts";
 import { isMinioMissing } from "../tests/support/minio.ts";
 import { rotating } from "../tests/support/rotation.ts";
@@ -177,6 +178,13 @@ for (
     match(await outputOf(script, args), /\d/);
   });
 }
+
+smokeTest("mount_bench: a mount is compared with a local file", async () => {
+  match(
+    await outputOf("standalone/mount_bench.ts", ["--smoke", "--megabytes", "1"]),
+    /Commit +\| walraft mount/,
+  );
+}, await lacksFuse());
 
 smokeTest("restore_bench: all three methods restore from a directory and from MinIO", async () => {
   const output = await outputOf("scenarios/restore_bench.ts", ["1", "1"]);

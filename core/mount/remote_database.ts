@@ -65,10 +65,10 @@ export class RemoteDatabase {
    * Loads a page into the cache, unless a commit removes it from the database first.
    * @param wanted how many pages the caller expects to need, starting with this one
    */
-  fetch(first: PageNumber, wanted = 1): Promise<void> {
+  fetch(page: PageNumber, wanted = 1): Promise<void> {
     return this.#inTurn(async () => {
-      const count = this.#countToFetch(first, wanted);
-      if (count === 0) return;
+      if (page > this.pageCount || this.#cache.has(page)) return;
+      const { first, count } = this.#rangeToFetch(page, wanted);
       const { owner, ports: { cluster } } = this.lease;
       const request = { owner, database: this.name, version: this.#state.version, first, count };
       const pages = await retrying(this.lease, (timeoutMs) => cluster.readMount(request, timeoutMs));
@@ -115,20 +115,21 @@ export class RemoteDatabase {
     return done;
   }
 
-  /** Reads ahead by the number of cached pages that precede `first`, which doubles the size during a scan. */
-  #countToFetch(first: PageNumber, wanted: number): number {
-    const cache = this.#cache;
-    const most = Math.min(
-      LIMITS.mountPartBytesMax / this.pageSize,
-      cache.capacity,
-      this.pageCount - first + 1,
-    );
-    let behind = 0;
-    while (behind < most && cache.has(first - behind - 1)) behind++;
-    const limit = Math.min(most, Math.max(wanted, behind));
-    let count = 0;
-    while (count < limit && !cache.has(first + count)) count++;
-    return count;
+  /**
+   * Extends a read by as many pages as are cached on its other side, which doubles its size during a scan in
+   * either direction.
+   */
+  #rangeToFetch(page: PageNumber, wanted: number): { first: PageNumber; count: number } {
+    const most = Math.min(LIMITS.mountPartBytesMax / this.pageSize, this.#cache.capacity);
+    const run = (start: PageNumber, step: 1 | -1, isCached: boolean, lengthMax: number): number => {
+      const limit = Math.min(lengthMax, most, step > 0 ? this.pageCount - start + 1 : start);
+      let length = 0;
+      while (length < limit && this.#cache.has(start + length * step) === isCached) length++;
+      return length;
+    };
+    const forward = run(page, 1, false, Math.max(wanted, run(page - 1, -1, true, most)));
+    const backward = run(page - 1, -1, false, run(page + forward, 1, true, most - forward));
+    return { first: page - backward, count: backward + forward };
   }
 
   async #send(transaction: PageTransaction, attempt: number): Promise<void> {

@@ -53,7 +53,7 @@ Deno.test("RemoteDatabase: sends nothing more once the lease has ended", async (
   deepStrictEqual(cluster.calls, ["acquire", "fence", "commit"]);
 });
 
-Deno.test("RemoteDatabase: fetches one page for a point read, reads ahead in a scan, and caches both", async () => {
+Deno.test("RemoteDatabase: fetches one page for a point read, and reads ahead in both directions", async () => {
   const cluster = new MemoryMounts();
   cluster.file = new Uint8Array(4_000 * PAGE_BYTES);
   const { remote } = await cluster.open(4_096);
@@ -61,6 +61,9 @@ Deno.test("RemoteDatabase: fetches one page for a point read, reads ahead in a s
   strictEqual(remote.cached(3_001), undefined);
   for (let i = 0; i < 8_000; i++) await remote.fetch(i % 4_000 + 1);
   strictEqual(cluster.count("read"), 15);
+  const reversed = await cluster.open(4_096);
+  for (let page = 4_001; page > 0; page--) await reversed.remote.fetch(page);
+  strictEqual(cluster.count("read"), 15 + 13);
 
   const other = await cluster.open();
   cluster.fail("read", "mount_lost");

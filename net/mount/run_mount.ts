@@ -1,5 +1,6 @@
 /** Takes a mount from its checks through the standby to its lease. `serve_mount.ts` then runs it. */
 import { NodeError } from "../../core/base/errors.ts";
+import { bufferCollector } from "../../core/host/process_memory.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { acquireLease, type Lease } from "../../core/mount/lease.ts";
 import { MountedDatabase } from "../../core/mount/mounted_database.ts";
@@ -20,6 +21,8 @@ import { SpillFile } from "./system/spill_file.ts";
 
 /** A mount's databases share this much page cache, in addition to the kernel's. */
 const CACHE_BYTES = 32 * 1024 * 1024;
+/** A scan or a large commit leaves garbage of up to about 20 MiB in this time, which V8 would let pile up. */
+const COLLECT_EVERY_MS = 100;
 /** With the host name, this stays within the cluster's limit for an owner's name. */
 const HOLDER_PATH_LENGTH_MAX = 180;
 
@@ -41,6 +44,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
 
   const lease = await waitForLease(directory.path, files, options, context);
   if (lease === undefined) return 0;
+  const collecting = setInterval(bufferCollector("results"), COLLECT_EVERY_MS);
   try {
     const replicas: Replica[] = [];
     for (const file of files) {
@@ -48,6 +52,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
     }
     return context.signal.aborted ? 0 : await serveMount({ directory, replicas, lease }, options, context);
   } finally {
+    clearInterval(collecting);
     await lease.release();
   }
 }

@@ -1,4 +1,4 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { MountProcess } from "../mount/mount_process.ts";
 
@@ -24,6 +24,7 @@ export async function checkLaunchedMount(program: string, env: Readonly<Record<s
     Deno.readTextFileSync(`/proc/${pid}/environ`).split("\0").slice(0, -1).sort(),
     entries.sort(),
   );
+  match(mount.log, /^walraft mount: Mounted/);
   await mount.stop("SIGKILL");
 }
 

@@ -107,8 +107,8 @@ start() {
   if [ "${1-}" = mount ] && [ -r /proc/$$/environ ]; then
     ffi=--allow-ffi
     # The mount's command gets the environment as it was before this script changed it.
-    require gzip base64
-    WALRAFT_CALLER_ENVIRONMENT=$(gzip </proc/$$/environ | base64) || fail "Cannot save the environment for the command"
+    require cat gzip base64
+    WALRAFT_CALLER_ENVIRONMENT=$(cat /proc/$$/environ | gzip | base64) || fail "Cannot save the environment for the command"
     export WALRAFT_CALLER_ENVIRONMENT
   fi
   exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm $ffi "$home/$program" "$@"

@@ -294,7 +294,10 @@ export class GroupFleet {
     const moves = new Map<string, UnfinishedMove>();
     for (const move of this.#source.unreleased()) moves.set(move.name, move);
     for (const [state, side] of [["sending", this.#source], ["receiving", this.#target]] as const) {
-      for (const { name, cluster } of side.sessions.values()) moves.set(name, { name, state, cluster });
+      // The session of a mover that has died must not hide an old copy.
+      for (const { name, cluster } of side.sessions.values()) {
+        moves.getOrInsert(name, { name, state, cluster });
+      }
     }
     for (const { name, state, cluster, arrival } of this.#deps.store.placements.all()) {
       if (state === "here" || state === "away") continue;

@@ -4,10 +4,11 @@ import { ownerName } from "../../../core/archive/names.ts";
 import { sleep } from "../../../core/base/async/sleep.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { CapturedOutput } from "../../../tests/support/captured_context.ts";
-import { FleetClusters, SwitchedStore } from "../../../tests/support/fleet_clusters.ts";
+import { before, FleetClusters, SwitchedStore } from "../../../tests/support/fleet_clusters.ts";
 import type { MoveProgress, RunStep } from "./move_database.ts";
 import { Mover } from "./mover.ts";
 import { type Peer, peersOf } from "./peers.ts";
+import { releaseCopies } from "./release_copies.ts";
 
 async function prepare(clients: ClientFleet, signal = new AbortController().signal) {
   const { fleet } = clients;
@@ -167,4 +168,19 @@ Deno.test("a cluster with another's archive cannot join, and a failing archive o
   await fleet.until(() => fleet.cluster("b").node(1).member.group.archive.status?.problem !== undefined);
   await rejects(vet("b", 0), /Its archive is failing/);
   await rejects(fleet.move("shop", "a", "b"), { code: "archive_failed", message: /Cannot move shop/ });
+});
+
+Deno.test("an old copy is dropped although its mover has only just died", async () => {
+  await using clients = await ClientFleet.start({ a: 1, b: 1 });
+  const { fleet } = clients;
+  const { signal } = new AbortController();
+  const { a, b } = await prepare(clients);
+  const died = Promise.withResolvers<void>();
+  const source = before("settle", fleet.steps("a"), () => new Promise(() => died.resolve()));
+  void fleet.beginMove("shop", "a", "b", { source });
+  await fleet.finish(died.promise);
+  deepStrictEqual(await fleet.finish(releaseCopies([a], [a, b], () => true, { signal })), {
+    count: 1,
+    failures: [],
+  });
 });

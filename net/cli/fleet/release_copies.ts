@@ -1,7 +1,7 @@
 /** Drops the old copies of databases that have moved, once their owners have archived them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
-import type { FleetSteps } from "../../../core/service/fleet.ts";
+import type { FleetSteps, UnfinishedMove } from "../../../core/service/fleet.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { type FleetContext, onEach, type Peer } from "./peers.ts";
@@ -28,7 +28,7 @@ export async function releaseCopies(
   { signal }: Pick<FleetContext, "signal">,
 ): Promise<Released> {
   const copies = await onEach(holders, "list the old copies in", async (holder) => {
-    const { moves } = await holder.step("unfinished", {});
+    const moves = await settledMoves(holder, isSelected);
     const archived = (await holder.client.cluster(holder.call)).archive !== undefined;
     return moves.filter(({ name, state }) => state === "unreleased" && isSelected(name))
       .map(({ name, cluster, epoch }) => ({ name, epoch: epoch!, owner: cluster, holder, archived }));
@@ -60,6 +60,17 @@ export async function releaseCopies(
     }
   });
   return { count, failures };
+}
+
+/** A source whose mover has just died may not have read the outcome of the move yet. */
+async function settledMoves(
+  { step }: Peer,
+  isSelected: (name: string) => boolean,
+): Promise<readonly UnfinishedMove[]> {
+  const { moves } = await step("unfinished", {});
+  const sealed = moves.filter(({ name, state }) => state === "sealed" && isSelected(name));
+  for (const { name } of sealed) await step("settle", { name, abort: false });
+  return sealed.length === 0 ? moves : (await step("unfinished", {})).moves;
 }
 
 /** Whether an error concerns a whole cluster or the store, instead of one database. */

@@ -81,7 +81,8 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   fleetView: "token",
   listMoved: "token",
   locate: "name",
-  fleetStep: ["admin", "change the fleet"],
+  // The override requires the admin role for all steps but one.
+  fleetStep: "token",
   describeDatabase: "name",
   activity: "state",
   statistics: "state",
@@ -172,6 +173,12 @@ const OVERRIDES: {
     const view = await node.fleetView(level);
     // The problem may name the fleet's store.
     return view !== undefined && principal.isEndUser === true ? { ...view, problem: undefined } : view;
+  },
+  /** A client that may create a database may also have its unused name given to its template's cluster. */
+  fleetStep({ node, principal }, step, request, timeoutMs) {
+    if (step === "hand_over" && "name" in request) requirePermission(principal, "schema", request.name);
+    else if (principal.role !== "admin") throw forbidden("change the fleet", "the admin role");
+    return node.fleetStep(step, request, timeoutMs);
   },
   async listMoved(client, range = {}) {
     const names = await client.node.listMoved({ ...range, limit: undefined });

@@ -39,6 +39,7 @@ const BODIES: Readonly<Record<string, object>> = {
   take_over_archive: { fingerprint: "1-a" },
   add_member: { raft_address: "127.0.0.1:1", http_address: "127.0.0.1:2" },
   subscribe: { subscriptions: [{ database: "shop", sql: "SELECT 1" }] },
+  fleet_step: { step: "survey" },
   create_token: { role: "monitor" },
 };
 

@@ -56,7 +56,6 @@ function toClusterBody({ name, clusterId, urls, state }: FleetCluster) {
 
 /** `POST /v1/fleet/steps`. The response is always JSON, with pages in Base64. */
 export async function fleetStep(exchange: Exchange): Promise<HttpResponse> {
-  exchange.requireAdmin("change the fleet");
   const { step, timeout_ms: timeoutMs, ...fields } = await exchange.body(FleetStepRequestBody);
   const request = "pages" in fields ? { ...fields, pages: decodePages(fields.pages) } : fields;
   const response = await exchange.node.fleetStep(

@@ -44,6 +44,16 @@ export interface FleetView {
   readonly isRestoring?: true;
 }
 
+export function ownState(view: FleetView | undefined): FleetCluster["state"] | undefined {
+  return view?.clusters.find(({ name }) => name === view.cluster)?.state;
+}
+
+/** Returns the names of the other clusters that have not left. */
+export function otherClusters(view: FleetView | undefined): string[] {
+  const { cluster, clusters = [] } = view ?? {};
+  return clusters.filter(({ name, state }) => name !== cluster && state !== "left").map(({ name }) => name);
+}
+
 /**
  * - `here`: this cluster owns the name, or belongs to no fleet. The database need not exist.
  * - `away`: another cluster owns the name, or knows who does.

@@ -43,7 +43,7 @@ export async function createFleetToken(
   request: NewToken,
   options: CallOptions,
 ): Promise<{ id: string; token: string }> {
-  const visit = new Visit(client, options);
+  const visit = new Visit(client, options, true);
   const home = (await visit.next())[0]!.client;
   const created = await home.createToken(request, options);
   const select = `SELECT ${TOKEN_COLUMNS} FROM tokens WHERE id = ?`;
@@ -72,7 +72,7 @@ export async function listFleetTokens(client: Client, options: CallOptions): Pro
 
 /** A cluster that lacks the token also stores the revocation, because a move may be about to copy the token. */
 export async function revokeFleetToken(client: Client, id: string, options: CallOptions): Promise<void> {
-  const visit = new Visit(client, options);
+  const visit = new Visit(client, options, true);
   const statements = [
     ...CREATE,
     ...revokeToken(id).map(({ sql, parameters }) => ({ sql, params: parameters })),

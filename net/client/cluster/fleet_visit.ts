@@ -20,9 +20,12 @@ export class Visit {
   readonly #client: Client;
   readonly #options: CallOptions;
   readonly #clusterIds = new Set<string>();
+  readonly #includesOwn: boolean;
   #waiting: Stop[] = [];
 
-  constructor(client: Client, options: CallOptions) {
+  /** @param includesOwn whether to visit the client's own cluster even if it has left, and only relays */
+  constructor(client: Client, options: CallOptions, includesOwn = false) {
+    this.#includesOwn = includesOwn;
     this.#client = client;
     this.#options = options;
   }
@@ -31,8 +34,8 @@ export class Visit {
   async next(): Promise<readonly Stop[]> {
     if (this.#waiting.length > 0) return this.#waiting;
     const { cluster: own, clusters = [] } = await this.#client.fleet(this.#options) ?? {};
-    const added = clusters.filter(({ clusterId, state }) =>
-      state !== "left" && !this.#clusterIds.has(clusterId)
+    const added = clusters.filter(({ name, clusterId, state }) =>
+      (state !== "left" || (this.#includesOwn && name === own)) && !this.#clusterIds.has(clusterId)
     );
     for (const { clusterId } of added) this.#clusterIds.add(clusterId);
     return this.#waiting = added.sort((a, b) => Number(b.name === own) - Number(a.name === own))

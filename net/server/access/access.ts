@@ -2,6 +2,7 @@ import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promi
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
+import { ownState } from "../../../core/service/fleet.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
@@ -213,14 +214,26 @@ export class Access {
     return kept instanceof Promise ? kept.then(judge) : judge(kept);
   }
 
-  /** A cluster that is joining its fleet or being restored does not have all tokens yet. */
   async #rejectUnknown(): Promise<never> {
-    const { cluster, clusters = [], isRestoring } = await this.#node.fleetView("stale") ?? {};
-    const isJoining = clusters.some(({ name, state }) => name === cluster && state === "joining");
-    if (!isJoining && !isRestoring) throw wrongToken();
+    await this.requireAllTokens();
+    if (ownState(await this.#node.fleetView("stale")) !== "left") throw wrongToken();
+    throw new NodeError(
+      "unauthorized",
+      `${wrongToken().message}, or was created elsewhere after this cluster left its fleet; connect to another cluster`,
+    );
+  }
+
+  /**
+   * Call before rejecting a credential. A cluster that is joining its fleet or being restored lacks some tokens.
+   * @throws NodeError fleet_unavailable
+   */
+  async requireAllTokens(): Promise<void> {
+    const view = await this.#node.fleetView("stale");
+    const isJoining = ownState(view) === "joining";
+    if (!isJoining && !view?.isRestoring) return;
     throw new NodeError(
       "fleet_unavailable",
-      `Cannot check the token: this cluster is ${
+      `Cannot check the token: cluster ${view!.cluster} is ${
         isJoining ? "joining its fleet" : "being restored"
       }; try again later`,
     );

@@ -52,7 +52,7 @@ export class RelayedCallers {
         }
         if (access.isOpen) return ADMIN;
         return access.passwordOf(name).then((found) =>
-          found?.principal ?? Promise.reject(rejection(`has no token ${name}`))
+          found?.principal ?? this.#rejectUnknown(`has no token ${name}`)
         );
       }
       case "none": {
@@ -71,11 +71,18 @@ export class RelayedCallers {
     const digest = this.#digests.get(hash) ?? sha256(Uint8Array.fromHex(hash));
     return andThen(this.#deps.access.secretsOf(id), (found) => {
       if (found?.digests.some((each) => isSame(each, digest)) !== true) {
-        throw rejection(`has no user ${id} with this password; create or change the user there too`);
+        return this.#rejectUnknown(
+          `has no user ${id} with this password; reconnect if it has changed, or set it again with ALTER USER`,
+        );
       }
       this.#digests.set(hash, digest);
       return found.principal;
     });
+  }
+
+  async #rejectUnknown(problem: string): Promise<never> {
+    await this.#deps.access.requireAllTokens();
+    throw rejection(problem);
   }
 }
 

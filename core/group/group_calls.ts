@@ -4,6 +4,7 @@
  * the calls.
  */
 import type { DatabaseId, LogIndex, Milliseconds, NodeId, PageNumber } from "../base/ids.ts";
+import type { MovedName } from "../base/names/moved_names.ts";
 import type { NameRange } from "../base/names/name_range.ts";
 import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
@@ -156,6 +157,8 @@ export interface GroupMethods extends WriteMethods {
   /** Returns null if the owner changed during the call. */
   fleet_locate: { request: { name: string }; response: Location | null };
   fleet_moved: { request: NameRange; response: string[] };
+  /** Nodes older than version 0.9 lack this method. */
+  fleet_describe_moved: { request: NameRange; response: MovedName[] };
   /** Nodes older than version 0.9 lack the mount methods and `clear_mark`. */
   mount_acquire: { request: MountRequest; response: MountLease };
   mount_renew: { request: { owner: string }; response: null };

@@ -555,6 +555,7 @@ export class Node implements NodeService {
   hasFleetStore: Fleet["hasFleetStore"] = () => this.#fleet.hasFleetStore();
   fleetView: Fleet["fleetView"] = (level) => this.#fleet.fleetView(level);
   locate: Fleet["locate"] = (...given) => this.#fleet.locate(...given);
+  describeMoved: Fleet["describeMoved"] = (range) => this.#fleet.describeMoved(range);
   listMoved: Fleet["listMoved"] = (range) => this.#fleet.listMoved(range);
   fleetStep: Fleet["fleetStep"] = (...given) => this.#fleet.fleetStep(...given);
 

@@ -1,5 +1,6 @@
 /** A fleet is a set of clusters that share one namespace of databases. See `core/group/fleet/README.md`. */
 import type { Milliseconds, PageNumber } from "../base/ids.ts";
+import type { MovedName } from "../base/names/moved_names.ts";
 import type { NameRange } from "../base/names/name_range.ts";
 import type { Arrival, FleetCluster, Placement } from "../pages/placements.ts";
 import type { Statement } from "../sql/values.ts";
@@ -21,6 +22,8 @@ export interface Fleet {
    * miss a database that moves meanwhile. It finds that name here if it asks after `listDatabases`.
    */
   listMoved(range?: NameRange): Promise<string[]>;
+  /** Like `listMoved`, but with the details that show which names have no database. */
+  describeMoved(range?: NameRange): Promise<MovedName[]>;
   /** Runs one step of a change to the fleet on the leader. Every step is safe to retry. */
   fleetStep<S extends FleetStep>(
     step: S,

@@ -410,6 +410,7 @@ export class FakeNodeService implements NodeService {
   fleetView: NodeService["fleetView"] = () => this.#respond(() => undefined);
   locate: NodeService["locate"] = () => this.#respond(() => ({ state: "here" } as const));
   listMoved: NodeService["listMoved"] = () => this.#respond(() => []);
+  describeMoved: NodeService["describeMoved"] = () => this.#respond(() => []);
   fleetStep: NodeService["fleetStep"] = () => this.#respond(() => ({}) as never);
 
   takeOverArchive(fingerprint: string): Promise<{ archive: string; isContinued: boolean }> {

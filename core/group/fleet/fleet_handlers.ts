@@ -49,5 +49,19 @@ export function fleetHandlers(
       const matching = inRange([...moved], { ...range, limit: undefined }).map(({ name }) => name);
       return matching.sort().slice(0, range.limit);
     },
+    async fleet_describe_moved(range, timeoutMs) {
+      await writes.confirmTip(until(timeoutMs));
+      const matching = inRange([...store.placements.all(store.publishedIndex)], {
+        ...range,
+        limit: undefined,
+      });
+      const page = matching.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, range.limit);
+      return page.map(({ name, epoch, state, cluster }) => ({
+        name,
+        epoch,
+        ...state === "away" && { to: cluster },
+        ...state === "here" && store.find(name) === undefined && { vacant: true },
+      }));
+    },
   };
 }

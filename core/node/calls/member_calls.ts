@@ -283,6 +283,7 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "fleet_view",
   "fleet_locate",
   "fleet_moved",
+  "fleet_describe_moved",
   "mount_renew",
   "mount_fence",
   "mount_read",

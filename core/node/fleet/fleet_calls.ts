@@ -1,6 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import type { MovedName } from "../../base/names/moved_names.ts";
 import type { NameRange } from "../../base/names/name_range.ts";
 import { sleepUntil } from "../../base/async/sleep.ts";
 import type { Group } from "../../group/group.ts";
@@ -59,6 +60,20 @@ export class FleetCalls implements Fleet {
   async listMoved(range: NameRange = {}): Promise<string[]> {
     if (this.#group.fleet === undefined) return [];
     return await this.#member.calls.atLeader("fleet_moved", range, this.#deadline(LIMITS.requestMsDefault));
+  }
+
+  async describeMoved(range: NameRange = {}): Promise<MovedName[]> {
+    if (this.#group.fleet === undefined) return [];
+    try {
+      return await this.#member.calls.atLeader(
+        "fleet_describe_moved",
+        range,
+        this.#deadline(LIMITS.requestMsDefault),
+      );
+    } catch (error) {
+      if (!isUnknownCall(error)) throw error;
+      return (await this.listMoved(range)).map((name) => ({ name }));
+    }
   }
 
   async fleetStep<S extends FleetStep>(

@@ -1,5 +1,6 @@
 /** Lists the databases of all clusters in a fleet. */
 import { twoCopiesText } from "../../../core/base/failures/move_errors.ts";
+import { mayHaveDatabases, type MovedName } from "../../../core/base/names/moved_names.ts";
 import type { NameRange } from "../../../core/base/names/name_range.ts";
 import type { Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
@@ -13,11 +14,13 @@ import type { CallLimits } from "./router.ts";
 interface Part {
   readonly databases: readonly DatabaseInfo[];
   /** The names that have moved to or from the cluster, or are moving. */
-  readonly moved: readonly string[];
+  readonly moved: readonly MovedName[];
 }
 
 /** The maximum number of concurrent requests for single databases. */
 const LOOKUPS_MAX = 16;
+/** Many moved names may have no database, so small pages of them would cost many requests. */
+const MOVED_PAGE_MIN = 10_000;
 /** How long a stale listing waits for a leader. */
 const LEADER_MS_MAX = 2_000;
 
@@ -47,25 +50,32 @@ export class FleetListing {
 
   /** @throws WalraftError if a cluster is unavailable or being restored, or a database in the range is lost or has two owners */
   async list({ prefix, after, limit }: NameRange): Promise<DatabaseInfo[]> {
-    const clusters = await this.#clusters();
+    const { clusters, left } = await this.#clusters();
     let found: DatabaseInfo[] = [];
     do {
       const range = { prefix, after, limit };
       const parts = await Promise.all(clusters.map(([name, cluster]) => this.#partOf(name, cluster, range)));
-      const lists = parts.flatMap(({ databases, moved }) => [databases.map(({ name }) => name), moved]);
       // A full list may continue, so the page is complete only up to the earliest end of such a list.
-      after = lists.flatMap((list) => list.length === limit ? list.slice(-1) : []).sort()[0];
-      const page = [...new Set(lists.flat())].filter((name) => after === undefined || name <= after).sort();
+      after = parts.flatMap((
+        { databases, moved },
+      ) => [...endIfFull(databases, limit), ...endIfFull(moved, movedLimit(limit))]).sort()[0];
+      const names = new Set([
+        ...parts.flatMap(({ databases }) => databases.map(({ name }) => name)),
+        ...mayHaveDatabases(parts.flatMap(({ moved }) => moved), left),
+      ]);
+      const page = [...names].filter((name) => after === undefined || name <= after).sort();
       found = found.concat(await this.#describeAll(page, parts));
     } while (after !== undefined && found.length < limit!);
     return found.slice(0, limit);
   }
 
-  /** Returns the clusters that have not left. */
-  async #clusters(): Promise<[string, ClusterLink][]> {
+  async #clusters(): Promise<{ clusters: [string, ClusterLink][]; left: string[] }> {
     const fleet = await this.#runner.router.readFleet(this.#isStale ? "stale" : "linearizable", this.#limits);
-    return fleet!.clusters.filter(({ state }) => state !== "left")
-      .map(({ name }) => [name, this.#runner.router.routes.named(name) ?? changed(name)]);
+    return {
+      clusters: fleet!.clusters.filter(({ state }) => state !== "left")
+        .map(({ name }) => [name, this.#runner.router.routes.named(name) ?? changed(name)]),
+      left: fleet!.clusters.filter(({ state }) => state === "left").map(({ name }) => name),
+    };
   }
 
   async #partOf(name: string, cluster: ClusterLink, range: NameRange): Promise<Part> {
@@ -83,12 +93,12 @@ export class FleetListing {
     }
   }
 
-  async #movedNames(cluster: ClusterLink, range: NameRange): Promise<string[]> {
-    const path = `/v1/fleet/moved${listQuery(range)}`;
-    if (!this.#isStale) return (await this.#read(path, cluster)).names as string[];
+  async #movedNames(cluster: ClusterLink, range: NameRange): Promise<MovedName[]> {
+    const path = `/v1/fleet/moved${listQuery({ ...range, limit: movedLimit(range.limit) })}`;
+    if (!this.#isStale) return toMovedNames(await this.#read(path, cluster));
     // This needs a leader, and a stale listing must work without one.
     return await this.#read(path, cluster, LEADER_MS_MAX).then(
-      ({ names }) => names as string[],
+      toMovedNames,
       (error) => isWalraftError(error, "fleet_unavailable") ? Promise.reject(error) : [],
     );
   }
@@ -162,6 +172,18 @@ export class FleetListing {
   get #limits(): CallLimits {
     return { timeoutMs: Math.ceil(this.#deadlineMs - this.#runner.runtime.nowMs()), signal: this.#signal };
   }
+}
+
+function movedLimit(limit: number | undefined): number | undefined {
+  return limit && Math.max(limit, MOVED_PAGE_MIN);
+}
+
+function endIfFull(list: readonly { readonly name: string }[], limit: number | undefined): string[] {
+  return list.length === limit ? [list.at(-1)!.name] : [];
+}
+
+function toMovedNames({ names, details }: Json): MovedName[] {
+  return details as MovedName[] | undefined ?? (names as string[]).map((name) => ({ name }));
 }
 
 /** A concurrent call has read a newer list of clusters. */

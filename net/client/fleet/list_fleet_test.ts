@@ -128,3 +128,20 @@ Deno.test("a listing fails if a cluster has lost a database whose former cluster
   await fleet.ready("a");
   await rejects(fleet.finish(list(fixture)), { code: "data_damaged" });
 });
+
+Deno.test("databases that moved and were dropped add no requests to a listing", async () => {
+  await using fixture = await withTeams();
+  const { fleet } = fixture;
+  const countRequests = async (): Promise<number> => {
+    let count = 0;
+    fixture.intercept = (_url, _init, send) => send().finally(() => count++);
+    for (const options of [{}, { limit: 1 }]) await fleet.finish(list(fixture, options));
+    return count;
+  };
+  const before = await countRequests();
+  for (const name of ["team-0", "team-1"]) {
+    await fleet.move(name, "a", "b");
+    await fleet.finish(fixture.client("b").dropDatabase(name));
+  }
+  deepStrictEqual(await countRequests(), before);
+});

@@ -315,6 +315,7 @@ const CALLS: {
   fleetView: ["nothing", (node) => node.fleetView()],
   listMoved: ["nothing", (node) => node.listMoved()],
   locate: ["monitor", (node) => node.locate("shop", 1_000)],
+  describeMoved: ["nothing", (node) => node.describeMoved()],
   fleetStep: ["admin", (node) => node.fleetStep("survey", {}, 1_000)],
   takeOverArchive: ["admin", (node) => node.takeOverArchive("1-a")],
   runsHere: ["nothing", (node) => node.runsHere("read")],

@@ -55,6 +55,7 @@ function open(principal: Principal, methods: SpyMethods = {}) {
     schemaIndex: () => 6,
     listDatabases: (_level, range = {}) => Promise.resolve(inRange(NAMES.map((name) => ({ name })), range)),
     listMoved: ({ limit } = {}) => Promise.resolve(NAMES.slice(0, limit)),
+    describeMoved: ({ limit } = {}) => Promise.resolve(NAMES.slice(0, limit).map((name) => ({ name }))),
     cluster: () =>
       Promise.resolve({
         id: 1,
@@ -92,6 +93,7 @@ async function allowed(action: (fixture: ReturnType<typeof open>) => unknown): P
 
 const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[], given: unknown[]])[] = [
   [ALL, ["fleetView"], []],
+  [PROGRAMS, ["describeMoved"], []],
   [PROGRAMS, ["cluster", "traffic", "listDatabases", "listMoved", "clusterStatistics", "readSpooled"], []],
   [`${WATCHERS} call user`, ["locate"], ["shop"]],
   [`${WATCHERS} call`, ["describeDatabase"], ["shop"]],
@@ -382,6 +384,7 @@ Deno.test("listings, reports and notifications show only what the caller may see
     deepStrictEqual([await node.listDatabases("stale"), await node.listMoved()], [named(known), known]);
     strictEqual(calls[0]?.[1], "stale");
     deepStrictEqual(await node.listDatabases("stale", { limit: 1 }), named(known.slice(0, 1)));
+    deepStrictEqual(await node.describeMoved({ limit: 1 }), named(known.slice(0, 1)));
     deepStrictEqual(await node.listMoved({ limit: 1, after: "a" }), known.slice(0, 1));
     deepStrictEqual(calls.at(-1), ["listMoved", { limit: undefined, after: "a" }]);
     deepStrictEqual([

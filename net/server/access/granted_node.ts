@@ -80,6 +80,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   hasFleetStore: "nothing",
   fleetView: "token",
   listMoved: "token",
+  describeMoved: "token",
   locate: "name",
   // The override requires the admin role for all steps but one.
   fleetStep: "token",
@@ -186,6 +187,10 @@ const OVERRIDES: {
       0,
       range.limit,
     );
+  },
+  async describeMoved(client, range = {}) {
+    const moved = await client.node.describeMoved({ ...range, limit: undefined });
+    return moved.filter(({ name }) => client.knows(name)).slice(0, range.limit);
   },
   async cluster(client) {
     const { refusedStatements = [], mounts = [], archive, problems, ...status } = await client.node.cluster();

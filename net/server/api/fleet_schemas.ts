@@ -98,7 +98,19 @@ export const FleetOptions = z.strictObject({
   options: z.record(z.string(), z.string()).describe("A digest for each authentication option that is set."),
 });
 
-export const MovedList = z.strictObject({ names: z.array(z.string()) });
+export const MovedList = z.strictObject({
+  names: z.array(z.string()),
+  details: z.array(z.strictObject({
+    name: z.string(),
+    epoch: z.int().optional().describe(
+      "The cluster that reports the highest epoch has the newest information.",
+    ),
+    to: z.string().optional().describe("The cluster that the name has moved away to."),
+    vacant: z.boolean().optional().describe(
+      "Whether this cluster owns the name, and has no database with it.",
+    ),
+  })),
+});
 
 export const Location = z.strictObject({
   state: z.enum(["here", "away", "lost", "unowned"]).describe(

@@ -29,13 +29,14 @@ export function fleetOptions(exchange: Exchange): HttpResponse {
 
 /** `GET /v1/fleet/moved` */
 export async function listMoved(exchange: Exchange): Promise<HttpResponse> {
-  const names = await exchange.node.listMoved(exchange.query(MovedQuery));
+  const details = await exchange.node.describeMoved(exchange.query(MovedQuery));
   // Every client needs this route to list a fleet, whereas a restore needs only the cluster's own listing.
   const view = await exchange.node.fleetView();
   if (view?.isRestoring) {
     throw new NodeError("fleet_unavailable", `The cluster ${restoringText(view.cluster)}`);
   }
-  return exchange.respond(200, { names } satisfies ResponseBody<"MovedList">);
+  const names = details.map(({ name }) => name);
+  return exchange.respond(200, { names, details } satisfies ResponseBody<"MovedList">);
 }
 
 /** `GET /v1/databases/{database}/location` */

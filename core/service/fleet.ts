@@ -47,6 +47,13 @@ export interface FleetView {
   readonly isRestoring?: true;
 }
 
+/** Asks the fleet's other clusters directly. The results are only hints for routing. */
+export interface ClusterProbes {
+  /** Returns whether a node of the cluster responds and is ready. It never rejects. */
+  isReady(cluster: string): Promise<boolean>;
+  has(cluster: string, database: string): Promise<boolean>;
+}
+
 export function ownState(view: FleetView | undefined): FleetCluster["state"] | undefined {
   return view?.clusters.find(({ name }) => name === view.cluster)?.state;
 }

@@ -12,10 +12,10 @@ import {
 } from "../../../core/base/settings.ts";
 import { CREATE_TOKENS, TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import type { Databases } from "../../../core/service/databases.ts";
-import type { Fleet } from "../../../core/service/fleet.ts";
+import { type Fleet, otherClusters } from "../../../core/service/fleet.ts";
 import type { KeyedRequest, RequestKeys } from "../../../core/service/request_keys.ts";
-import { revokeToken } from "../../../core/base/tables/revoked_tokens.ts";
-import type { ReadLevel, Sql } from "../../../core/service/sql.ts";
+import { CREATE_REVOKED, IS_REVOKED, revokeToken } from "../../../core/base/tables/revoked_tokens.ts";
+import type { ReadLevel, Sql, WriteResponse } from "../../../core/service/sql.ts";
 import type { SqlParameters, Statement } from "../../../core/sql/values.ts";
 import type { Grant, Principal, Role } from "../../common/principal.ts";
 
@@ -129,9 +129,7 @@ export class Tokens {
 
   /** Creates an account, or replaces the account with the same ID. */
   async keepAccount({ id, digest, role, grants, note }: Omit<KeptToken, "createdMs">): Promise<void> {
-    if (!ACCOUNT.test(id)) {
-      throw new NodeError("bad_request", `Cannot create account ${id}: the name is too long`);
-    }
+    requireAccountId(id);
     const row = [id, digest.toHex(), role, JSON.stringify(grants), note, this.#clock.wallMs()];
     await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
     await this.#write([
@@ -143,6 +141,31 @@ export class Tokens {
         parameters: row,
       },
     ]);
+  }
+
+  async accountRow(id: string): Promise<TokenRow | null> {
+    const [row] = await this.#rows(`SELECT ${TOKEN_COLUMNS} FROM tokens WHERE id = ?`, [id], "linearizable");
+    return row ?? null;
+  }
+
+  /**
+   * Stores an account, unless it has changed since it was read or has been revoked. Returns whether it did.
+   * @param before the result of `accountRow`
+   */
+  async swapAccount(before: TokenRow | null, after: TokenRow): Promise<boolean> {
+    requireAccountId(after[0]);
+    const values = "(?, ?, ?, ?, ?, ?, ?)";
+    const sql = before === null
+      ? `WITH given (${TOKEN_COLUMNS}) AS (VALUES ${values})
+        INSERT OR IGNORE INTO tokens (${TOKEN_COLUMNS}) SELECT * FROM given WHERE NOT ${IS_REVOKED}`
+      : `UPDATE tokens SET (${TOKEN_COLUMNS}) = ${values} WHERE (${TOKEN_COLUMNS}) IS ${values}`;
+    await this.#node.createDatabase(SETTINGS_DATABASE, false, LIMITS.requestMsDefault);
+    const { fields } = await this.#write([
+      { sql: CREATE_TOKENS, parameters: [] },
+      { sql: CREATE_REVOKED, parameters: [] },
+      { sql, parameters: [...after, ...before ?? []] },
+    ]);
+    return JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).results.at(-1).changes === 1;
   }
 
   /** Returns the accounts with this user name, one per host, or all accounts if `name` is undefined. */
@@ -173,8 +196,7 @@ export class Tokens {
 
   /** Returns the names of the fleet's other clusters, which have their own copies of the tokens. */
   async otherClusters(): Promise<string[]> {
-    const { cluster, clusters = [] } = await this.#node.fleetView() ?? {};
-    return clusters.filter(({ name, state }) => name !== cluster && state !== "left").map(({ name }) => name);
+    return otherClusters(await this.#node.fleetView());
   }
 
   /** @throws NodeError not_found */
@@ -234,9 +256,9 @@ export class Tokens {
     }
   }
 
-  async #write(statements: readonly Statement[]): Promise<void> {
+  async #write(statements: readonly Statement[]): Promise<WriteResponse> {
     try {
-      await this.#node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, ...RESPONSE });
+      return await this.#node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, ...RESPONSE });
     } catch (error) {
       throw toSettingsError(error, "tokens");
     }
@@ -246,11 +268,19 @@ export class Tokens {
 const RESPONSE = { timeoutMs: LIMITS.requestMsDefault, ...AS_ROWS } as const;
 const SECRET = { alphabet: "base64url", omitPadding: true } as const;
 
-function toToken([id, digest, role, grants, note, createdMs, expiresMs]: Row): KeptToken {
+function requireAccountId(id: string): void {
+  if (!isAccount(id)) throw new NodeError("bad_request", `Cannot create account ${id}: the name is too long`);
+}
+
+export function toTokenRow({ id, digest, role, grants, note, createdMs, expiresMs }: KeptToken): TokenRow {
+  return [id, digest.toHex(), role, JSON.stringify(grants), note, createdMs, expiresMs ?? null];
+}
+
+export function toToken([id, digest, role, grants, note, createdMs, expiresMs]: TokenRow): KeptToken {
   return {
     id,
     digest: Uint8Array.fromHex(digest),
-    role,
+    role: role as Role,
     grants: JSON.parse(grants),
     note,
     createdMs,

@@ -4,6 +4,7 @@ import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { Fleet } from "../../../core/service/fleet.ts";
 import { LinkFailure, RelayLink } from "./relay_link.ts";
+import { LINK_STATES } from "./relay_protocol.ts";
 import type { RelayStream } from "./relay_socket.ts";
 
 export interface LinkDeps {
@@ -69,6 +70,17 @@ export class ClusterLinks {
       "unserved",
       url === undefined ? "the roster has no URL for it" : `${url}: ${problem}`,
     );
+  }
+
+  /** Returns whether a node is ready. If all nodes failed the last time, it does not wait for new attempts. */
+  async isReady(): Promise<boolean> {
+    if (this.best() === undefined) {
+      const hasFailed = this.#addresses.size > 0 &&
+        this.#addresses.values().every(({ problem }) => problem !== undefined);
+      if (!hasFailed) await this.connect().catch(() => {});
+      else if (this.#deps.clock.nowMs() >= this.#refreshMs) this.#refresh().catch(() => {});
+    }
+    return (this.best()?.rank ?? Infinity) <= LINK_STATES.indexOf("ready");
   }
 
   close(): void {

@@ -2,6 +2,7 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { ADMIN, type Credential, type Principal } from "../../common/principal.ts";
 import type { ClientRelay } from "../access/access.ts";
+import { OtherClusters } from "./other_clusters.ts";
 import { OwnerSettings } from "./owner_settings.ts";
 import type { OpenPorts } from "./relayed_callers.ts";
 import { type RelayedCallsDeps, relayingNode } from "./relayed_calls.ts";
@@ -13,6 +14,7 @@ const ADMIN_NODES_MAX = 8;
 /** Serves other clusters' databases to this node's clients. It exists only with `--fleet`. */
 export class Relay implements ClientRelay {
   readonly settings: OwnerSettings;
+  readonly clusters: OtherClusters;
   readonly #deps: RelayedCallsDeps;
   readonly #openPorts: OpenPorts;
   /** MySQL connections that have the same node share their table definitions, as the admin's do outside a fleet. */
@@ -20,6 +22,7 @@ export class Relay implements ClientRelay {
 
   constructor(deps: RouteDeps & { readonly node: NodeService; readonly openPorts: OpenPorts }) {
     this.#deps = { node: deps.node, clock: deps.clock, routes: new RelayRoutes(deps) };
+    this.clusters = new OtherClusters(this.#deps.routes);
     this.#openPorts = deps.openPorts;
     this.settings = new OwnerSettings(this.#deps);
   }

@@ -1,6 +1,8 @@
 /** The messages between a node that relays and a node of the owning cluster. README.md describes the format. */
 import type { ErrorRecord } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
+import type { MovedName } from "../../../core/base/names/moved_names.ts";
+import type { TokenRow } from "../../../core/base/tables/token_table.ts";
 import type { TransactionCall, TransactionResponse } from "../../../core/node/calls/peer_calls.ts";
 import type { DatabaseDescription } from "../../../core/service/databases.ts";
 import type {
@@ -30,6 +32,13 @@ interface OfDatabase {
   readonly database: string;
 }
 
+export interface NamePage {
+  readonly names: readonly string[];
+  readonly moved: readonly MovedName[];
+  /** The `after` of the next page, if there is one. */
+  readonly next: string | null;
+}
+
 /** The only calls that cross clusters. None of them can drop or replace a database. */
 export interface RelayMethods {
   query: Method<Omit<QueryRequest, "signal">, QueryResponse>;
@@ -43,6 +52,17 @@ export interface RelayMethods {
   close_spooled: Method<{ readonly result: SpooledResult }, null>;
   /** Returns the compatibility settings that apply to the database. */
   settings: Method<OfDatabase, CompatibilityChange>;
+
+  // Release 0.8 lacks the following calls, which concern a whole cluster.
+  /** Returns whether the cluster serves the database. It never needs the fleet's store. */
+  has: Method<OfDatabase, boolean>;
+  /** Returns a log index that covers every acknowledged write. */
+  index: Method<Record<string, never>, LogIndex>;
+  /** Lists the names that the credential may see, or all names if there is none. */
+  list: Method<{ readonly after: string }, NamePage>;
+  account: Method<{ readonly id: string }, TokenRow | null>;
+  /** See `Tokens.swapAccount`. */
+  swap_account: Method<{ readonly before: TokenRow | null; readonly after: TokenRow }, boolean>;
 }
 
 export type RelayMethod = keyof RelayMethods;
@@ -51,9 +71,11 @@ export interface RelayCall<M extends RelayMethod = RelayMethod> {
   readonly method: M;
   readonly request: RelayMethods[M]["request"];
   readonly timeoutMs: Milliseconds;
-  /** A call needs none if it only reads settings or releases a resource. */
+  /** A call needs none if it only reads settings or names, or releases a resource. */
   readonly credential?: Credential | undefined;
 }
+
+export type AnyRelayCall = { [M in RelayMethod]: RelayCall<M> }[RelayMethod];
 
 /** `abort` cancels the query with the frame's ID. `null` is a heartbeat. */
 export type RelayMessage = RelayCall | "abort" | null;

@@ -30,7 +30,7 @@ const ROUTES_MAX = 50_000;
 const HOPS_MAX = 16;
 const HOP_PAUSE_MS = 5;
 /** A call tries this many links. One node can fail while another is being restarted. */
-const LINKS_MAX = 3;
+export const LINKS_MAX = 3;
 /** After these, the client cannot tell a lost response from a lost request, so they are never sent twice. */
 const CHANGES: ReadonlySet<RelayMethod> = new Set(["write", "create"]);
 
@@ -85,9 +85,14 @@ export class RelayRoutes {
   async #remember(database: string, cluster: string): Promise<void> {
     const view = await this.#deps.node.fleetView("stale");
     if (view === undefined || view.cluster === cluster) return void this.#routes.delete(database);
-    const links = this.#clusters.get(cluster) ?? new ClusterLinks(cluster, this.#deps);
-    if (view.clusters.some(({ name }) => name === cluster)) this.#clusters.set(cluster, links);
+    const isListed = view.clusters.some(({ name }) => name === cluster);
+    const links = isListed ? this.linksTo(cluster) : new ClusterLinks(cluster, this.#deps);
     this.#routes.set(database, { database, cluster, from: view.cluster, links });
+  }
+
+  /** @param cluster a name from the roster */
+  linksTo(cluster: string): ClusterLinks {
+    return this.#clusters.getOrInsertComputed(cluster, () => new ClusterLinks(cluster, this.#deps));
   }
 
   /**

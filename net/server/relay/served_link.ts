@@ -20,7 +20,14 @@ import type { Principal } from "../../common/principal.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientMemory } from "../sessions/client_memory.ts";
 import type { Drainable } from "../waits/drain.ts";
-import type { LinkState, OwnerMessage, RelayCall, RelayMessage, RelayMethod } from "./relay_protocol.ts";
+import { namePage, readCluster, swapAccount } from "./cluster_calls.ts";
+import type {
+  AnyRelayCall as Call,
+  LinkState,
+  OwnerMessage,
+  RelayCall,
+  RelayMessage,
+} from "./relay_protocol.ts";
 import { RelaySocket, type RelayStream } from "./relay_socket.ts";
 
 export interface ServedLinkDeps {
@@ -31,7 +38,6 @@ export interface ServedLinkDeps {
   readonly events?: EventSink | undefined;
 }
 
-type Call = { [M in RelayMethod]: RelayCall<M> }[RelayMethod];
 type Admit = (credential: RelayCall["credential"]) => MaybePromise<Principal>;
 
 /** Each link has its own `HeldTransactions`, so the caller's node needs no ID. */
@@ -133,7 +139,7 @@ export class ServedLink implements Drainable {
       ? call.request.step !== "begin"
       : /_spooled$/.test(call.method);
     if (this.#state === "stopping" && !continues) return ["unserved"];
-    const withoutClient = this.#runWithoutClient(call);
+    const withoutClient = this.#runWithoutClient(call) ?? readCluster(call, this.#deps);
     if (withoutClient !== undefined) return ["result", await withoutClient];
     let client: Principal;
     try {
@@ -192,6 +198,10 @@ export class ServedLink implements Drainable {
         return await node.activity(request.database);
       case "cancel":
         return await node.cancel(request.database, request.id);
+      case "list":
+        return await namePage(node, request.after);
+      case "swap_account":
+        return await swapAccount(request, client, this.#deps.access);
       case "read_spooled": {
         const spool = this.#spools.get(keyOf(request.result));
         if (spool === undefined || !isSameClient(spool.client, client)) throw notOwn("result");

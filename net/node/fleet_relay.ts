@@ -1,5 +1,6 @@
 /** Builds both ends of the relay from a node's options. It is loaded only with `--fleet`. */
 import type { Clock, EventSink } from "../../core/base/ports.ts";
+import type { Locator } from "../../core/group/fleet/locator.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { isLoopback } from "../common/host_port.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
@@ -15,6 +16,8 @@ import type { Drain } from "../server/waits/drain.ts";
 
 export interface FleetRelayDeps {
   readonly node: NodeService;
+  /** Receives the means to ask other clusters for a database. */
+  readonly locator: Pick<Locator, "probes">;
   readonly access: Access;
   readonly memory: ClientMemory;
   /** Lets relayed transactions finish before the node stops. */
@@ -36,6 +39,7 @@ export function openRelay(options: ServeOptions, deps: FleetRelayDeps): FleetRel
   const dialDeps = { clock, authorityFile, tokens: () => access.adminTokens };
   const relay = new Relay({ ...deps, openPorts, dial: (url, id) => dialCluster(url, id, dialDeps) });
   access.useRelay(relay);
+  deps.locator.probes = relay.clusters;
   const certificateName = (chain: string): string | undefined => tls?.server.clientNameOf(chain);
   return {
     extensions: [new RelayServer({ ...deps, openPorts, certificateName })],

@@ -12,6 +12,7 @@ import { bufferCollector } from "../../core/host/process_memory.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { SystemRandom } from "../../core/host/system_random.ts";
 import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
+import type { Node } from "../../core/node/node.ts";
 import { openNode } from "../../core/node/open_node.ts";
 import { reportIgnoredOrigins } from "../server/http/cors.ts";
 import type { MountGuard } from "../server/mount_guard.ts";
@@ -104,7 +105,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const [waits, requests, pages] = [newWaits(clock, events), new Drain(), forPages(node, access, options)];
   const hrana = new HranaService(service, access, createDatabases, clock, random, metrics.memory);
   const shared = { node: service, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
-  const relay = await openFleetRelay(options, { ...shared, memory, drain: hrana.drain, tls });
+  const relay = await openFleetRelay(options, node, { ...shared, memory, drain: hrana.drain, tls });
   const isIsolated = (): boolean => node.member.isIsolated;
   const appDeps = { clock, metrics, ...waits, requests, events, version, isIsolated, ...pages };
   const appFor = appFactory(appDeps, hrana, random);
@@ -165,10 +166,13 @@ async function openStores(
   return { options: { ...archive.options, ...fleet.options }, mounts: [archive.mount, fleet.mount], close };
 }
 
-async function openFleetRelay(options: ServeOptions, deps: FleetRelayDeps): Promise<FleetRelay | undefined> {
-  return options.fleet === undefined
-    ? undefined
-    : (await import("./fleet_relay.ts")).openRelay(options, deps);
+async function openFleetRelay(
+  options: ServeOptions,
+  node: Node,
+  deps: Omit<FleetRelayDeps, "locator">,
+): Promise<FleetRelay | undefined> {
+  const { fleet } = node.member.group;
+  return fleet && (await import("./fleet_relay.ts")).openRelay(options, { ...deps, locator: fleet.locator });
 }
 
 function openAccess(

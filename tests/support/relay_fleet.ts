@@ -1,5 +1,6 @@
 /** Adds the relay to `ClientFleet`. Its links are pairs of in-memory streams. */
 import type { NodeId } from "../../core/base/ids.ts";
+import type { Node } from "../../core/node/node.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { Credential } from "../../net/common/principal.ts";
 import type { Access } from "../../net/server/access/access.ts";
@@ -62,6 +63,7 @@ export class RelayFleet extends ClientFleet {
     const deps = { node, access, clock, drain, memory, openPorts, certificateName: () => undefined };
     const relay = new Relay({ ...deps, dial: (url) => Promise.try(() => this.#dial(url)) });
     access.useRelay(relay);
+    (node as Node).member.group.fleet!.locator.probes = relay.clusters;
     this.#relays.push(relay);
     this.#nodes.set(`${node.clusterId} ${node.nodeId}`, { ...deps, server: new RelayServer(deps) });
     return access;

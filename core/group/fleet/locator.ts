@@ -3,8 +3,14 @@ import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import { clusterNamed, databaseMoving, type FleetMembership, isPending } from "../../pages/placements.ts";
-import type { Location } from "../../service/fleet.ts";
+import {
+  clusterNamed,
+  databaseMoving,
+  type FleetMembership,
+  isPending,
+  type Placement,
+} from "../../pages/placements.ts";
+import type { ClusterProbes, Location } from "../../service/fleet.ts";
 import { requireValidName } from "../database_name.ts";
 import { type FleetDeps, ownEntry } from "./fleet_deps.ts";
 import type { Ownership } from "./fleet_store.ts";
@@ -12,6 +18,10 @@ import type { Ownership } from "./fleet_store.ts";
 /** A former owner passes a request on, so an outdated pointer only costs a hop while that cluster is up. */
 const POINTER_MS_MAX = 30_000;
 const POINTERS_MAX = 10_000;
+/** A store or a cluster that takes longer than this to respond may be down. */
+const PATIENCE_MS = 500;
+/** While an owner is unavailable, a search for a later one takes at most this long, and is repeated this often. */
+const SEARCH_MS = 1_000;
 
 /** The last known owner of a name that another cluster has. */
 interface Pointer extends Pick<Ownership, "cluster" | "epoch"> {
@@ -27,7 +37,14 @@ export class Locator {
     string,
     { readonly epoch: number | undefined; readonly checkedMs: Milliseconds }
   >(POINTERS_MAX);
+  readonly #searches = new RecentMap<
+    string,
+    { readonly untilMs: Milliseconds; readonly done: Promise<unknown> }
+  >(POINTERS_MAX);
   #lookupCount = 0;
+  #probeCount = 0;
+  /** Undefined if the node has no links to other clusters. */
+  probes: ClusterProbes | undefined;
 
   constructor(deps: FleetDeps) {
     this.#deps = deps;
@@ -35,7 +52,7 @@ export class Locator {
 
   /** Returns undefined if the store names this cluster in an epoch that it lacks. The leader must then reconcile. */
   async locate(name: string, deadlineMs: Milliseconds): Promise<Location | undefined> {
-    const { store } = this.#deps;
+    const { clock, store } = this.#deps;
     requireValidName(name);
     if (name === SETTINGS_DATABASE) return { state: "here" };
     await this.#decided(name, deadlineMs);
@@ -46,6 +63,64 @@ export class Locator {
       return { state: placement.state, arrival: placement.arrival };
     }
     if (placement === undefined && store.find(name) !== undefined) return { state: "here" };
+    const known = this.#pointer(name, placement, membership);
+    if (known !== undefined) await this.#renewIfUnavailable(name, known, membership);
+    const fromStore = this.#fromStore(name, placement, membership, deadlineMs);
+    if (this.probes === undefined) return await fromStore;
+    try {
+      return await this.#before(clock.nowMs() + PATIENCE_MS, fromStore, () => databaseMoving(name));
+    } catch {
+      // If no cluster has the database, only the store can show that its name is free.
+      const first = Promise.any([fromStore, this.#fromClusters(name, placement, membership)]);
+      return await this.#before(deadlineMs, first, () => databaseMoving(name)).catch(() => fromStore);
+    }
+  }
+
+  /** A former owner that is unavailable cannot pass a request on, so this node must look for a later one. */
+  async #renewIfUnavailable(name: string, pointer: Pointer, membership: FleetMembership): Promise<void> {
+    const { clock } = this.#deps;
+    if (this.probes === undefined || clusterNamed(membership, pointer.cluster) === undefined) return;
+    const within = <T>(ms: Milliseconds, work: Promise<T>): Promise<T | undefined> =>
+      this.#before(clock.nowMs() + ms, work, () => databaseMoving(name)).catch(() => undefined);
+    if (await within(PATIENCE_MS, this.probes.isReady(pointer.cluster))) return;
+    let search = this.#searches.get(name);
+    if (search === undefined || search.untilMs <= clock.nowMs()) {
+      const untilMs = clock.nowMs() + SEARCH_MS;
+      const found = within(PATIENCE_MS, this.#lookUp(name, pointer, untilMs))
+        .then(async (owner) => owner ?? await this.#fromClusters(name, pointer, membership));
+      search = { untilMs, done: within(SEARCH_MS, found) };
+      this.#searches.set(name, search);
+    }
+    await search.done;
+  }
+
+  /** Rejects unless another cluster reports that it has the database. */
+  async #fromClusters(
+    name: string,
+    known: Pick<Ownership, "epoch"> | undefined,
+    membership: FleetMembership,
+  ): Promise<Location> {
+    if (this.#probeCount >= LIMITS.fleetLookupsMax) throw new Error("Too many names are being looked up");
+    const others = membership.roster.clusters.filter((each) =>
+      each.name !== membership.cluster && each.state !== "left"
+    );
+    this.#probeCount++;
+    const cluster = await Promise.any(others.map(async (each) => {
+      if (await this.probes!.has(each.name, name)) return each;
+      throw new Error(`Cluster ${each.name} does not have ${name}`);
+    })).finally(() => this.#probeCount--);
+    // The owner's epoch is unknown, so the next renewal reads the store from the last known one.
+    this.#remember(name, { cluster: cluster.name, epoch: known?.epoch ?? 0 });
+    return { state: "away", cluster };
+  }
+
+  /** Reads the store unless a pointer suffices. */
+  async #fromStore(
+    name: string,
+    placement: Placement | undefined,
+    membership: FleetMembership,
+    deadlineMs: Milliseconds,
+  ): Promise<Location | undefined> {
     const owner = this.#pointer(name, placement, membership) ??
       await this.#lookUp(name, placement, deadlineMs);
     if (owner?.cluster === membership.cluster && ownEntry(membership).state !== "left") {

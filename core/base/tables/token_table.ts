@@ -21,3 +21,22 @@ export type TokenRow<Role = string> = readonly [
   createdMs: number,
   expiresMs: number | null,
 ];
+
+/**
+ * Names the parts in which the copies of a MySQL account differ, such as `password` or `privileges on shop`.
+ * @param isRelevant selects the grants to compare, by their database name or pattern
+ */
+export function accountDifferences(
+  copies: readonly TokenRow[],
+  isRelevant: (database: string) => boolean = () => true,
+): string[] {
+  const described = copies.map(([, digest, role, grants]) => {
+    const parts = new Map([["password", digest], ["role", role]]);
+    for (const { database, right } of JSON.parse(grants)) {
+      if (isRelevant(database)) parts.set(`privileges on ${database}`, right);
+    }
+    return parts;
+  });
+  const names = new Set(described.flatMap((parts) => [...parts.keys()]));
+  return [...names].filter((name) => described.some((parts) => parts.get(name) !== described[0]!.get(name)));
+}

@@ -8,6 +8,7 @@ import {
   rankOf,
   type Right,
 } from "../../common/principal.ts";
+import type { AccountChanges } from "../../server/access/fleet_access.ts";
 import { digestOf, type KeptToken, principalOf } from "../../server/access/tokens.ts";
 import { bySpecificity, canMatch, matchesHost, matchesHostPrefix } from "./account_hosts.ts";
 import { MysqlFailure, unsupported } from "./failure.ts";
@@ -68,7 +69,10 @@ export class Accounts {
   readonly #principal: Principal;
   readonly #user: string;
 
-  /** @param user the user name that the client logged in with */
+  /**
+   * @param principal a result of `Access.relayed`
+   * @param user the user name that the client logged in with
+   */
   constructor(access: Access, principal: Principal, user: string) {
     this.#access = access;
     this.#principal = principal;
@@ -103,17 +107,32 @@ export class Accounts {
       if (this.#hasNewRules) throw unsupported(`The account option ${ignored} (omit it, or drop the user)`);
       warn(`The account option ${ignored} has no effect; to block the account, drop it`);
     }
-    if (statement.kind !== "show") await this.#checkFleet(statement.kind, warn);
+    if (statement.kind === "show") return await this.#grantsOf(statement.name);
+    if (statement.kind === "drop" || statement.kind === "rename") await this.#requireNoCopies(statement.kind);
+    const changes = await this.#access.fleetFor(this.#principal)?.changeAccounts() ?? this.#ownChanges();
+    try {
+      await this.#apply(statement, changes, warn);
+    } finally {
+      // A cluster that was missed matters more than an error about a later account, and may be its cause.
+      const older = changes.finish().join(", ");
+      if (older !== "") {
+        warn(
+          `The statement does not change clusters that run 0.8.0 or earlier; also run it in the fleet's other clusters (${older})`,
+        );
+      }
+    }
+    return undefined;
+  }
+
+  async #apply(statement: AccountStatement, changes: AccountChanges, warn: Warn): Promise<void> {
     switch (statement.kind) {
-      case "show":
-        return await this.#grantsOf(statement.name);
       case "create":
       case "alter":
-        for (const each of statement.accounts) await this.#define(each, statement, warn);
-        return undefined;
+        for (const each of statement.accounts) await this.#define(each, statement, changes, warn);
+        return;
       case "drop":
         for (const name of statement.names) await this.#drop(name, statement.isConditional);
-        return undefined;
+        return;
       case "rename":
         for (const [from, to] of statement.names) {
           if (await this.#find(to) !== undefined) throw failed("RENAME USER", to);
@@ -122,14 +141,34 @@ export class Accounts {
           await this.#access.tokens.revoke(account.id);
           await this.#checkHost(to, warn);
         }
-        return undefined;
+        return;
       case "grant":
       case "revoke":
         for (const each of statement.accounts) {
-          await this.#change(each, statement.privileges, statement.kind, warn);
+          await this.#change(each, statement.privileges, statement.kind, changes, warn);
         }
     }
-    return undefined;
+  }
+
+  /** Changes the accounts of a cluster that shares them with no other. */
+  #ownChanges(): AccountChanges {
+    const { tokens } = this.#access;
+    const find: AccountChanges["find"] = (id) => this.#findById(id);
+    const update: AccountChanges["update"] = async (id, change) => {
+      const account = await find(id);
+      if (account !== undefined) await tokens.keepAccount(change(account));
+    };
+    return {
+      find,
+      update,
+      async create(account) {
+        if (await find(account.id) !== undefined) return false;
+        await tokens.keepAccount(account);
+        return true;
+      },
+      setPassword: (id, password) => update(id, (account) => ({ ...account, digest: digestOf(password) })),
+      finish: () => [],
+    };
   }
 
   get place(): readonly [user: string, host: string] {
@@ -160,17 +199,13 @@ export class Accounts {
     return this.#access.compatibility.isAtLeast("0.5");
   }
 
-  /** Other clusters of a fleet may have copies of an account, which a statement does not reach. */
-  async #checkFleet(kind: AccountStatement["kind"], warn: Warn): Promise<void> {
+  async #requireNoCopies(kind: "drop" | "rename"): Promise<void> {
     const others = (await this.#access.tokens.otherClusters()).join(", ");
     if (others === "") return;
-    if (kind === "drop" || kind === "rename") {
-      const message =
-        `Cannot ${kind} a user here: it could still log in to the fleet's other clusters (${others}); ` +
-        "remove it from all of them with walraft token revoke USER@HOST";
-      throw new MysqlFailure(1396, "HY000", message);
-    }
-    warn(`The statement changes only this cluster; also run it in the fleet's other clusters (${others})`);
+    const message =
+      `Cannot ${kind} a user here: it could still log in to the fleet's other clusters (${others}); ` +
+      "remove it from all of them with walraft token revoke USER@HOST";
+    throw new MysqlFailure(1396, "HY000", message);
   }
 
   async #checkHost(name: AccountName, warn: Warn): Promise<void> {
@@ -188,26 +223,22 @@ export class Accounts {
   async #define(
     { name, password }: NamedAccount,
     { kind, isConditional }: { readonly kind: "create" | "alter"; readonly isConditional: boolean },
+    changes: AccountChanges,
     warn: Warn,
   ): Promise<void> {
-    const found = await this.#find(name);
-    const digest = password === undefined ? undefined : digestOf(password);
-    if (kind === "create") {
-      if (found !== undefined && isConditional) return;
-      if (found !== undefined || name === undefined) throw failed("CREATE USER", name);
-      await this.#checkHost(name, warn);
-      const account = {
-        id: idOf(name),
-        role: "client",
-        grants: [],
-        note: NOTE,
-        expiresMs: undefined,
-      } as const;
-      return await this.#access.tokens.keepAccount({ ...account, digest: digest ?? NO_PASSWORD });
+    const id = this.#idOf(name);
+    if (kind === "create" && name !== undefined) {
+      const digest = password === undefined ? NO_PASSWORD : digestOf(password);
+      const account = { id, digest, role: "client", grants: [], note: NOTE, expiresMs: undefined } as const;
+      if (await changes.create(account, password !== undefined)) return await this.#checkHost(name, warn);
     }
-    if (found === undefined && isConditional) return;
-    if (found === undefined) throw failed("ALTER USER", name);
-    if (digest !== undefined) await this.#access.tokens.keepAccount({ ...found, digest });
+    const exists = await changes.find(id) !== undefined;
+    if (kind === "create") {
+      if (exists && isConditional) return;
+      throw failed("CREATE USER", name);
+    }
+    if (!exists && !isConditional) throw failed("ALTER USER", name);
+    if (exists && password !== undefined) await changes.setPassword(id, password);
   }
 
   async #drop(name: AccountName | undefined, isConditional: boolean): Promise<void> {
@@ -219,14 +250,16 @@ export class Accounts {
     { name, password }: NamedAccount,
     privileges: Privileges | undefined,
     kind: "grant" | "revoke",
+    changes: AccountChanges,
     warn: Warn,
   ): Promise<void> {
+    const id = this.#idOf(name);
     // `GRANT … IDENTIFIED BY` creates the user, as it did before MySQL 8.
     if (password !== undefined) {
-      const action = await this.#find(name) === undefined ? "create" : "alter";
-      await this.#define({ name, password }, { kind: action, isConditional: false }, warn);
+      const action = await changes.find(id) === undefined ? "create" : "alter";
+      await this.#define({ name, password }, { kind: action, isConditional: false }, changes, warn);
     }
-    const account = await this.#find(name);
+    const account = await changes.find(id);
     if (account === undefined) {
       if (kind === "revoke") throw noSuchGrant(name);
       throw new MysqlFailure(
@@ -236,8 +269,9 @@ export class Accounts {
       );
     }
     const right = privileges && rightOf(privileges, kind, this.#hasNewRules);
-    const next = { ...account, ...changed(account, privileges, right, kind) };
-    await this.#access.tokens.keepAccount(next);
+    const change = (copy: KeptToken): KeptToken => ({ ...copy, ...changed(copy, privileges, right, kind) });
+    await changes.update(id, change);
+    const next = change(account);
     if (privileges !== undefined && next.role !== "admin") {
       warnOfDifferences(account, next, privileges, kind, warn);
     }
@@ -257,8 +291,11 @@ export class Accounts {
     return account;
   }
 
-  async #find(name: AccountName | undefined): Promise<KeptToken | undefined> {
-    const id = this.#idOf(name);
+  #find(name: AccountName | undefined): Promise<KeptToken | undefined> {
+    return this.#findById(this.#idOf(name));
+  }
+
+  async #findById(id: string): Promise<KeptToken | undefined> {
     const [user] = splitId(id);
     return (await this.#access.tokens.accountsOf(user, "linearizable")).find((each) => each.id === id);
   }

@@ -6,6 +6,7 @@ import { mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { Kept } from "../../server/sessions/client_memory.ts";
 import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
+import { isVisible } from "../../server/access/fleet_access.ts";
 import { writeColumn, writeEof } from "./packets/result_columns.ts";
 import { NULL_VALUE } from "./packets/result_writer.ts";
 import { ClientSession, type ClientSessionDeps } from "./session/client_session.ts";
@@ -194,8 +195,7 @@ export class Commands {
 
   /** This client's `--all-databases` dumps nothing until it has seen a database named `mysql`, and still exits with 0. */
   async #listForDump(text: string, reply: Reply, signal: CancelSignal): Promise<void> {
-    const [first] = await this.#deps.node.listDatabases("stale", { prefix: "mysql", limit: 1 });
-    if (first?.name === "mysql") return await this.#queryScript(text, reply, signal);
+    if (await isVisible(this.#deps.node, "mysql")) return await this.#queryScript(text, reply, signal);
     throw new MysqlFailure(
       1235,
       "42000",

@@ -194,14 +194,15 @@ export class MysqlConnection extends ServedMessages<Packet> {
       }
       if (token.length === 1 && token[0] === NO_PASSWORD) token = token.subarray(1);
       const principal = this.#principal = await this.#admit(login.user, token);
-      const node = access.nodeFor(await this.#relayed(principal, token));
+      const relayed = await this.#relayed(principal, token);
       const kill = async (id: number, ends: boolean): Promise<boolean> => {
         await access.confirm(principal);
         return await connections.kill(id, ends, principal);
       };
       const commands = new Commands({
-        node,
-        accounts: new Accounts(access, principal, login.user),
+        node: access.nodeFor(relayed),
+        fleet: access.fleetFor(relayed),
+        accounts: new Accounts(access, relayed, login.user),
         clock,
         compatibility: access.compatibility,
         connectionId,

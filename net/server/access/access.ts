@@ -9,6 +9,7 @@ import type { AdminTokenFile } from "./admin_tokens.ts";
 import { CompatibilitySettings, type RemoteCompatibility } from "../sessions/compatibility.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { endUserOf, rejectEndUser } from "./end_users.ts";
+import type { FleetAccess } from "./fleet_access.ts";
 import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Credential, type Principal } from "../../common/principal.ts";
 import type { ProviderTokens } from "./provider/provider_tokens.ts";
@@ -37,6 +38,7 @@ export interface ClientRelay {
   /** Returns the credential of a client that presented none. */
   anonymous(protocol: string): Credential;
   nodeFor(principal: Principal): NodeService;
+  fleetFor(principal: Principal, access: Access): FleetAccess;
 }
 
 interface Secrets {
@@ -191,6 +193,14 @@ export class Access {
       }
       return reason;
     });
+  }
+
+  /**
+   * Returns undefined without `--fleet`.
+   * @param principal a result of `relayed`
+   */
+  fleetFor(principal: Principal): FleetAccess | undefined {
+    return this.#relay?.fleetFor(principal, this);
   }
 
   /** Logs and returns a warning if end users could select this new copy of another database. */

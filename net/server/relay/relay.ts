@@ -1,7 +1,12 @@
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
+import type { LogIndex } from "../../../core/base/ids.ts";
+import { otherClusters } from "../../../core/service/fleet.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { ADMIN, type Credential, type Principal } from "../../common/principal.ts";
-import type { ClientRelay } from "../access/access.ts";
+import type { Access, ClientRelay } from "../access/access.ts";
+import type { FleetAccess } from "../access/fleet_access.ts";
+import { FleetAccounts } from "./fleet_accounts.ts";
+import { listFleetNames } from "./fleet_catalog.ts";
 import { OtherClusters } from "./other_clusters.ts";
 import { OwnerSettings } from "./owner_settings.ts";
 import type { OpenPorts } from "./relayed_callers.ts";
@@ -40,6 +45,30 @@ export class Relay implements ClientRelay {
     const node = this.#adminNodes.get(key) ?? relayingNode(this.#deps, { credential });
     this.#adminNodes.set(key, node);
     return node;
+  }
+
+  fleetFor(client: Principal, access: Access): FleetAccess {
+    const { node, clock, routes } = this.#deps;
+    const { clusters } = this;
+    return {
+      listDatabases: () => listFleetNames({ node: access.nodeFor(client), clusters, client }),
+      logIndexes: () => this.#logIndexes(),
+      clusterOf: (database) => routes.of(database)?.cluster,
+      async changeAccounts() {
+        const view = await node.fleetView();
+        if (otherClusters(view).length === 0) return undefined;
+        return new FleetAccounts(view!, { clock, clusters, client, tokens: access.tokens });
+      },
+    };
+  }
+
+  async #logIndexes(): Promise<[string, LogIndex][]> {
+    const indexes: [string, LogIndex][] = [];
+    const others = otherClusters(await this.#deps.node.fleetView("stale"));
+    await Promise.allSettled(
+      others.map(async (name) => indexes.push([name, await this.clusters.call(name, "index", {})])),
+    );
+    return indexes;
   }
 
   close(): void {

@@ -30,6 +30,7 @@ import type { Locking } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { type Overrides, type Setting, Variables } from "../sql/settings.ts";
 import type { Warning } from "../values/assignment.ts";
+import { ownDatabases } from "./database_catalog.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
 import { DATABASE_DEFAULT } from "./default_database.ts";
@@ -146,7 +147,7 @@ export class ClientTransactions {
    */
   async useFirst(): Promise<void> {
     const { node } = this.#deps;
-    const own = new Set((await node.listDatabases("stale")).map(({ name }) => name));
+    const own = new Set(await ownDatabases(node));
     if (own.has(DATABASE_DEFAULT)) return;
     const names = [...own, ...await node.listMoved()].sort();
     for (const name of names.includes(DATABASE_DEFAULT) ? [DATABASE_DEFAULT, ...names] : names) {

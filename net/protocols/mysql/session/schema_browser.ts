@@ -3,8 +3,6 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
-import type { Databases } from "../../../../core/service/databases.ts";
-import type { Fleet } from "../../../../core/service/fleet.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Accounts } from "../accounts.ts";
 import { unsupported } from "../failure.ts";
@@ -23,7 +21,8 @@ import { factsOf, hasCounters } from "../tables/table_columns.ts";
 import { tableSizes } from "../tables/table_sizes.ts";
 import type { Translated } from "../sql/translate.ts";
 import type { Warning } from "../values/assignment.ts";
-import { DATABASE_DEFAULT, namesSchema } from "./default_database.ts";
+import { type Catalog, type CatalogDeps, catalogFor } from "./database_catalog.ts";
+import { namesSchema } from "./default_database.ts";
 import type { TemporaryTables } from "./temporary_tables.ts";
 
 type Asked = Pick<Translated, "text" | "database" | "namesTables">;
@@ -35,8 +34,8 @@ interface Query extends Pick<Translated, "text" | "database"> {
   readonly readsSchema: boolean;
 }
 
-interface SchemaBrowserOptions {
-  readonly node: Sql & Databases & Pick<Cluster, "supports"> & Pick<Fleet, "fleetView" | "hasFleetStore">;
+interface SchemaBrowserOptions extends CatalogDeps {
+  readonly node: CatalogDeps["node"] & Sql & Pick<Cluster, "supports">;
   readonly temporary: Pick<TemporaryTables, "has" | "node">;
   readonly accounts: Accounts;
   readonly connectionId: number;
@@ -49,8 +48,6 @@ interface SchemaBrowserOptions {
 const ASKS_FOR_SIZES = /TABLE_ROWS|DATA_FREE|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*/i;
 /** Matches the name or pattern in SHOW TABLE STATUS, which some tools run for each table. */
 const STATUS_FILTER = /\) WHERE\s+`?Name`?\s*(?:=|LIKE)\s*'([^']*)'(?: ESCAPE '\\')?$/i;
-const LISTS_DATABASES = /\bSCHEMATA\b/i;
-const MAY_MATCH_SEVERAL = /\b(?:OR|(?:\w*SCHEMA|SCHEMA_NAME)`?\s+(?:NOT|IN|LIKE))\b/i;
 
 /** Translates requests for schema and server metadata into SQLite queries. */
 export class SchemaBrowser {
@@ -67,7 +64,17 @@ export class SchemaBrowser {
   query(statement: Asked, parameters: readonly SqlParameter[], client: string): Promise<Query> | undefined {
     const show = shown(statement.text, statement.database ?? client, this.#options.temporary.has);
     if (show === undefined && !asksForSchema(statement.text)) return undefined;
-    return this.#query(statement, show, parameters, client);
+    const { text, database = client, namesTables } = statement;
+    const needs = {
+      text: show?.text ?? text,
+      parameters,
+      used: [database, show?.database ?? database],
+      readsEach: show === undefined && !namesTables && databaseTablesIn(text).length > 0,
+    };
+    return catalogFor(needs, this.#options).then(async ({ warnings, ...catalog }) => ({
+      ...await this.#query(statement, show, parameters, client, catalog),
+      ...warnings && { warnings },
+    }));
   }
 
   async #query(
@@ -75,9 +82,9 @@ export class SchemaBrowser {
     show: ReturnType<typeof shown>,
     parameters: readonly SqlParameter[],
     client: string,
+    { databases, readsMax }: Catalog,
   ): Promise<Query> {
     const current = ofTables ?? client;
-    const databases = await this.#databases([current, show?.database ?? current]);
     if (show !== undefined && isSystemSchema(show.database) && !databases.includes(show.database)) {
       // A system schema has no file and no grants, so the query runs in the client's database.
       const none = new Map(databaseTablesIn(show.text).map((table) => [table, "'[]'"]));
@@ -90,7 +97,7 @@ export class SchemaBrowser {
       const { ifView } = show;
       const isView = ifView !== undefined &&
         (await factsOf(this.#options.node, current, ifView.table)).schema[0]?.type === "view";
-      const query = await this.#complete(
+      return await this.#complete(
         isView ? ifView.text : show.text,
         parameters,
         show.database,
@@ -102,7 +109,6 @@ export class SchemaBrowser {
           only: STATUS_FILTER.exec(show.text)?.[1],
         },
       );
-      return LISTS_DATABASES.test(show.text) ? await this.#warnInFleet(query) : query;
     }
     const schemas = schemasOf(text, parameters, [...databases, ...SYSTEM_SCHEMAS]);
     const named = schemas?.filter((name) => databases.includes(name));
@@ -115,8 +121,8 @@ export class SchemaBrowser {
       throw unsupported(`Querying tables in ${current} together with the schema of ${about}`);
     }
     const query = asMysqlReads(text);
-    const isAboutSeveral = !namesTables && (named ?? databases).length > 1 &&
-      databases.length <= LIMITS.mysqlSchemaDatabasesMax;
+    const { length: count } = named ?? databases;
+    const isAboutSeveral = !namesTables && count > 1 && count <= readsMax;
     const tables = isAboutSeveral ? databaseTablesIn(query) : [];
     const all = [...parameters];
     const gathered = new Map<string, string>();
@@ -130,42 +136,7 @@ export class SchemaBrowser {
       );
       gathered.set(table, `?${all.push(JSON.stringify(rows))}`);
     }
-    const complete = await this.#complete(query, all, about, client, databases, { gathered, lists, only });
-    const isListing = LISTS_DATABASES.test(query) || databaseTablesIn(query).length > 0;
-    const namesOwnDatabase = named?.length === 1 && !MAY_MATCH_SEVERAL.test(text);
-    return isListing && !namesOwnDatabase ? await this.#warnInFleet(complete) : complete;
-  }
-
-  /** Lists this cluster's databases, plus each name in `used` that another cluster of the fleet has. */
-  async #databases(used: readonly string[]): Promise<string[]> {
-    const { node } = this.#options;
-    const names = (await node.listDatabases("stale")).map(({ name }) => name);
-    const others = node.hasFleetStore()
-      ? used.filter((name) => !names.includes(name) && !isSystemSchema(name))
-      : [];
-    for (const name of new Set(others)) {
-      try {
-        await node.describeDatabase(name);
-        names.splice(names.findLastIndex((each) => each < name) + 1, 0, name);
-      } catch (error) {
-        // A client that has selected no database must not depend on the cluster of the default one.
-        if (!(error instanceof NodeError) || (error.retry === "safe" && name !== DATABASE_DEFAULT)) {
-          throw error;
-        }
-      }
-    }
-    return names;
-  }
-
-  /** Adds a warning if other clusters may have databases that the query would match. */
-  async #warnInFleet(query: Query): Promise<Query> {
-    const fleet = await this.#options.node.fleetView("stale");
-    const others = fleet?.clusters.filter(({ name, state }) => name !== fleet.cluster && state !== "left") ??
-      [];
-    if (others.length === 0) return query;
-    const message = `The result covers only cluster ${fleet!.cluster}; ` +
-      `the fleet's other databases are in ${others.map(({ name }) => name).join(", ")}`;
-    return { ...query, warnings: [{ code: 1105, message }] };
+    return await this.#complete(query, all, about, client, databases, { gathered, lists, only });
   }
 
   async #complete(

@@ -2,6 +2,7 @@ import { NodeError } from "../../../../core/base/errors.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import type { Principal } from "../../../common/principal.ts";
+import type { FleetAccess } from "../../../server/access/fleet_access.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { transactionLost } from "../../../server/sessions/session_transaction.ts";
 import { BEGIN_READ_ONLY } from "../sql/client_statement.ts";
@@ -13,6 +14,7 @@ import type { ReadLock, ReadLocks } from "./read_locks.ts";
 
 export interface SessionSnapshotsDeps {
   readonly node: Databases & SnapshotNode;
+  readonly fleet?: FleetAccess | undefined;
   readonly clock: Clock;
   readonly connectionId: number;
   readonly principal: Principal;

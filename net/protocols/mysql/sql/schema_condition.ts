@@ -10,6 +10,11 @@ const ENDS_WHERE = /^(?:GROUP|HAVING|ORDER|LIMIT)$/;
 /** SQLite compiles each reference to a table separately. With more references, computing all rows once is cheaper. */
 const COPIES_MAX = 4;
 
+interface ComparedSchema {
+  readonly value: string;
+  readonly isPattern: boolean;
+}
+
 /**
  * If an `information_schema` query compares a schema column with a value, returns the databases that can
  * match.
@@ -22,13 +27,20 @@ export function schemasOf(
   parameters: readonly SqlParameter[],
   databases: readonly string[],
 ): readonly string[] | undefined {
+  const compared = comparedSchemas(text, parameters);
+  const isOpen = compared.some(({ value, isPattern }) => isPattern && !databases.includes(value));
+  if (isOpen || compared.length === 0) return undefined;
+  return [...new Set(compared.map(({ value }) => value))].filter((value) => databases.includes(value));
+}
+
+/** Returns the strings with which a query compares its schema columns. */
+export function comparedSchemas(text: string, parameters: readonly SqlParameter[]): ComparedSchema[] {
   const tokens = text.match(TOKEN) ?? [];
   const words = tokens.map(wordOf);
   const tables = new Set(
     words.flatMap((word, at) => word === "INFORMATION_SCHEMA" ? namesAt(words, at) : []),
   );
-  const found = new Set<string>();
-  let isNamed = false;
+  const found: ComparedSchema[] = [];
   for (const [at, word] of words.entries()) {
     if (!SCHEMA_COLUMN.test(word)) continue;
     const isQualified = words[at - 1] === ".";
@@ -40,13 +52,47 @@ export function schemasOf(
     for (const token of compared) {
       const value = textOf(token, parameters);
       if (value === undefined) continue;
-      if (databases.includes(value)) found.add(value);
-      const isPattern = words[at + 1] === "LIKE" && /[%_]/.test(value) && !databases.includes(value);
-      if (isPattern) return undefined;
-      isNamed = true;
+      found.push(words[at + 1] === "LIKE" ? likeOperand(value) : { value, isPattern: false });
     }
   }
-  return isNamed ? [...found] : undefined;
+  return found;
+}
+
+function likeOperand(pattern: string): ComparedSchema {
+  const isPattern = /%|(?<!\\)_/.test(pattern);
+  return { value: isPattern ? pattern : pattern.replaceAll("\\_", "_"), isPattern };
+}
+
+/** Returns the only names that a query's rows of SCHEMATA can have, or undefined if it may need any row. */
+export function schemataOf(text: string, parameters: readonly SqlParameter[]): string[] | undefined {
+  const tokens = text.match(TOKEN) ?? [];
+  const words = tokens.map(wordOf);
+  const table = words.findIndex((word, at) => word === "SCHEMATA" && words[at - 2] === "INFORMATION_SCHEMA");
+  if (table < 0) return [];
+  const where = words.indexOf("WHERE", table);
+  const isSimple = words.every((word, at) =>
+    at <= table || !/^(?:OR|BETWEEN|CASE|SELECT|SCHEMATA)$/.test(word) || words[at + 1] === "."
+  );
+  if (where < 0 || !isSimple) return undefined;
+  for (let at = where, depth = 0; at < words.length && depth >= 0 && !ENDS_WHERE.test(words[at]!); at += 1) {
+    depth += tokens[at] === "(" ? 1 : tokens[at] === ")" ? -1 : 0;
+    // SHOW DATABASES renames the column.
+    if (depth > 0 || !/^(?:SCHEMA_NAME|DATABASE)$/.test(words[at]!) || !COMPARES.test(words[at + 1] ?? "")) {
+      continue;
+    }
+    const operands = valuesFrom(tokens, at + 2);
+    const before = words[at - (words[at - 1] === "." ? 3 : 1)];
+    const after = words[at + 2 + operands.length + (tokens[at + 2] === "(" ? 2 : 0)] ?? "AND";
+    if (!/^(?:WHERE|AND)$/.test(before!) || !(/^(?:AND|ESCAPE|\))$/.test(after) || ENDS_WHERE.test(after))) {
+      continue;
+    }
+    const values = operands.filter((token) => token !== ",").map((token) => textOf(token, parameters));
+    if (!values.every((value) => value !== undefined)) continue;
+    if (words[at + 1] !== "LIKE") return values;
+    const { value, isPattern } = likeOperand(values[0] ?? "");
+    if (!isPattern) return [value];
+  }
+  return undefined;
 }
 
 /** Returns the table name if a query without joins or subqueries requires `TABLE_NAME = value`. */

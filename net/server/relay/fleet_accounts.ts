@@ -1,0 +1,181 @@
+import { NodeError } from "../../../core/base/errors.ts";
+import type { Clock } from "../../../core/base/ports.ts";
+import { accountDifferences, type TokenRow } from "../../../core/base/tables/token_table.ts";
+import { type FleetView, otherClusters } from "../../../core/service/fleet.ts";
+import type { Principal } from "../../common/principal.ts";
+import type { AccountChanges } from "../access/fleet_access.ts";
+import { digestOf, type KeptToken, sha256, type Tokens, toToken, toTokenRow } from "../access/tokens.ts";
+import { missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
+
+interface FleetAccountsDeps {
+  readonly tokens: Tokens;
+  readonly clusters: Pick<OtherClusters, "call">;
+  readonly clock: Clock;
+  readonly client: Principal;
+}
+
+/** An account in each cluster that responded, or null where it does not exist. */
+type Copies = ReadonlyMap<string, TokenRow | null>;
+type Change = (account: KeptToken) => KeptToken;
+
+/** Ends the note of a copy that a statement in another cluster has created. CREATE USER may be repeated there. */
+const COPIED = ", copied from another cluster";
+/** An attempt fails only if another one succeeds, so this many statements can change one account concurrently. */
+const SWAPS_MAX = 100;
+
+/** Applies one statement's change to each cluster's own copy of an account. No copy ever overwrites another. */
+export class FleetAccounts implements AccountChanges {
+  readonly #deps: FleetAccountsDeps;
+  readonly #own: string;
+  readonly #missed = new Map<string, unknown>();
+  readonly #older = new Set<string>();
+  #others: readonly string[];
+  #effect = "the statement was applied in the other clusters";
+
+  constructor(view: FleetView, deps: FleetAccountsDeps) {
+    this.#deps = deps;
+    this.#own = view.cluster;
+    this.#others = otherClusters(view);
+  }
+
+  async find(id: string): Promise<KeptToken | undefined> {
+    const row = await this.#read(this.#own, id) ?? existing(await this.#copiesOf(id))[0];
+    return row && toToken(row);
+  }
+
+  async create(account: Omit<KeptToken, "createdMs">, hasPassword: boolean): Promise<boolean> {
+    const { id } = account;
+    const { clock, tokens } = this.#deps;
+    const copies = await this.#copiesOf(id);
+    const rows = existing(copies);
+    const hasOtherPassword = ({ digest }: KeptToken): boolean =>
+      hasPassword && digest.toHex() !== account.digest.toHex();
+    if (rows.length === 0) {
+      const row = toTokenRow({ ...account, createdMs: clock.wallMs() });
+      if (!await tokens.swapAccount(null, row)) return false;
+      await this.#apply(id, new Map([...copies, [this.#own, row]]), row, (copy) => {
+        if (hasOtherPassword(copy)) {
+          throw new Error("another client has just created the user with another password");
+        }
+        return copy;
+      });
+      return true;
+    }
+    const own = copies.get(this.#own);
+    const isUnfinished = rows.length < copies.size || this.#missed.size > 0;
+    const isRepeated = own && toToken(own).note.endsWith(COPIED);
+    if (rows.map(toToken).some(hasOtherPassword) || !(isUnfinished || isRepeated)) return false;
+    const model = this.#modelOf(copies);
+    await this.#apply(id, copies, model, (copy) => copy);
+    return Boolean(own ?? model);
+  }
+
+  async update(id: string, change: Change): Promise<void> {
+    const copies = await this.#copiesOf(id);
+    await this.#apply(id, copies, this.#modelOf(copies, change), change);
+  }
+
+  async setPassword(id: string, password: string): Promise<void> {
+    const { client } = this.#deps;
+    const isOwn = client.credential?.kind === "password" && id === client.id;
+    if (isOwn) {
+      // With two passwords, the user could not authenticate everywhere to repeat the statement.
+      await this.#copiesOf(id);
+      if (this.#missed.size > 0) {
+        this.#effect = "your password was not changed";
+        return;
+      }
+    }
+    await this.update(id, (account) => ({ ...account, digest: digestOf(password) }));
+    // As in MySQL, the connection outlives its password. A cluster that was skipped still has the old one.
+    if (isOwn && this.#missed.size + this.#older.size === 0) {
+      Object.assign(client.credential!, { hash: sha256(password).toHex() });
+    }
+  }
+
+  finish(): string[] {
+    if (this.#missed.size === 0) return [...this.#older].sort();
+    const message = `Cannot change the user in ${missedText(this.#missed)}`;
+    throw new NodeError(
+      "fleet_unavailable",
+      `${message}; ${this.#effect}; run the statement again to finish`,
+    );
+  }
+
+  /** Returns the copy for the clusters that lack the account, unless that would be a choice between copies. */
+  #modelOf(copies: Copies, change: Change = (account) => account): TokenRow | undefined {
+    if (this.#missed.size > 0 || this.#deps.client.role !== "admin") return undefined;
+    const rows = existing(copies).map((row) => toTokenRow(change(toToken(row))));
+    return accountDifferences(rows).length === 0 ? rows[0] : undefined;
+  }
+
+  async #apply(id: string, copies: Copies, model: TokenRow | undefined, change: Change): Promise<void> {
+    await this.#inEach(async (cluster) => {
+      let before = copies.get(cluster) ?? null;
+      for (let count = 0; count < SWAPS_MAX; count++) {
+        const after = before === null
+          ? model && this.#copyFor(cluster, model)
+          : toTokenRow(change(toToken(before)));
+        if (after === undefined || (before !== null && accountDifferences([before, after]).length === 0)) {
+          return;
+        }
+        if (await this.#swap(cluster, before, after)) return;
+        before = await this.#read(cluster, id);
+        if (before === null) {
+          throw new Error(`it has revoked that user; run walraft token revoke ${id} first`);
+        }
+      }
+      throw new Error("other clients keep changing that user");
+    });
+    // A cluster that is still not listed now will copy the result when it joins.
+    const others = await this.#deps.tokens.otherClusters();
+    if (others.every((name) => this.#others.includes(name))) return;
+    this.#others = others;
+    await this.update(id, change);
+  }
+
+  #copyFor(cluster: string, model: TokenRow): TokenRow {
+    const account = toToken(model);
+    return toTokenRow({
+      ...account,
+      note: account.note.replace(COPIED, "") + (cluster === this.#own ? "" : COPIED),
+    });
+  }
+
+  async #copiesOf(id: string): Promise<Copies> {
+    const copies = new Map<string, TokenRow | null>();
+    await this.#inEach(async (cluster) => void copies.set(cluster, await this.#read(cluster, id)));
+    return copies;
+  }
+
+  /** Skips the clusters that have already failed during this statement. */
+  async #inEach(work: (cluster: string) => Promise<void>): Promise<void> {
+    const clusters = [this.#own, ...this.#others].filter((name) =>
+      !this.#missed.has(name) && !this.#older.has(name)
+    );
+    await Promise.all(
+      clusters.map((name) =>
+        work(name).catch((error) =>
+          error instanceof OlderCluster ? this.#older.add(name) : this.#missed.set(name, error)
+        )
+      ),
+    );
+  }
+
+  #read(cluster: string, id: string): Promise<TokenRow | null> {
+    const { clusters, tokens } = this.#deps;
+    return cluster === this.#own ? tokens.accountRow(id) : clusters.call(cluster, "account", { id });
+  }
+
+  #swap(cluster: string, before: TokenRow | null, after: TokenRow): Promise<boolean> {
+    const { client, clusters, tokens } = this.#deps;
+    if (cluster === this.#own) return tokens.swapAccount(before, after);
+    // A call without a credential would be mistaken for one that the cluster does not know.
+    if (client.credential === undefined) throw new Error("your password has changed; reconnect");
+    return clusters.call(cluster, "swap_account", { before, after }, client.credential);
+  }
+}
+
+function existing(copies: Copies): TokenRow[] {
+  return [...copies.values()].filter((row) => row !== null);
+}

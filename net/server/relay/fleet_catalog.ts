@@ -1,0 +1,94 @@
+/** Lists a fleet's databases for a client that cannot visit the clusters, as `net/client/fleet/list_fleet.ts` does. */
+import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
+import { NodeError } from "../../../core/base/errors.ts";
+import { twoCopiesText } from "../../../core/base/failures/move_errors.ts";
+import { mayHaveDatabases } from "../../../core/base/names/moved_names.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import type { NodeService } from "../../../core/service/node_service.ts";
+import { may, mayCallSome, type Principal } from "../../common/principal.ts";
+import { isVisible } from "../access/fleet_access.ts";
+import { namePage } from "./cluster_calls.ts";
+import { isRejection, missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
+import type { NamePage } from "./relay_protocol.ts";
+
+interface CatalogDeps {
+  /** The node as the client uses it. */
+  readonly node: NodeService;
+  readonly clusters: Pick<OtherClusters, "call">;
+  readonly client: Principal;
+}
+
+interface Part extends NamePage {
+  readonly cluster: string;
+}
+
+/** The maximum number of concurrent calls for single databases. */
+const LOOKUPS_MAX = 16;
+
+/** See `FleetAccess.listDatabases`. */
+export async function listFleetNames(deps: CatalogDeps): Promise<string[] | undefined> {
+  const { node } = deps;
+  const view = await node.fleetView();
+  if (view === undefined) return undefined;
+  const left = view.clusters.filter(({ state }) => state === "left").map(({ name }) => name);
+  const parts: Part[] = [];
+  const missed = new Map<string, unknown>();
+  const read = async (cluster: string): Promise<void> => {
+    for (let after: string | null = ""; after !== null;) {
+      const page: NamePage =
+        await (cluster === view.cluster ? namePage(node, after) : pageOf(cluster, after, deps));
+      parts.push({ ...page, cluster });
+      after = page.next;
+    }
+  };
+  const members = view.clusters.filter(({ state }) => state !== "left");
+  await Promise.all(members.map(({ name }) => read(name).catch((error) => missed.set(name, error))));
+  if (missed.values().some((error) => error instanceof OlderCluster)) return undefined;
+  if (missed.size > 0) {
+    const message = `Cannot list the databases of ${missedText(missed)}`;
+    throw new NodeError(
+      "fleet_unavailable",
+      `${message}; try again when every cluster is available, or name one database`,
+    );
+  }
+  const names = listedNames(parts);
+  const unlisted = mayHaveDatabases(parts.flatMap(({ moved }) => moved), left).filter((name) =>
+    !names.has(name)
+  );
+  await forEachConcurrently(unlisted, LOOKUPS_MAX, async (name) => {
+    if (await isVisible(node, name)) names.add(name);
+  });
+  return [...names].sort();
+}
+
+/** Returns the names that the client may see by the grants of both clusters. */
+async function pageOf(cluster: string, after: string, { clusters, client }: CatalogDeps): Promise<NamePage> {
+  // The client's statements reach only this cluster's settings database.
+  const isGranted = (name: string): boolean =>
+    name !== SETTINGS_DATABASE &&
+    (client.role === "monitor" || may(client, "read", name) || mayCallSome(client, name));
+  const { names, moved, next } = await clusters.call(cluster, "list", { after }, client.credential).catch(
+    async (error) => {
+      if (!isRejection(error)) throw error;
+      // An account from release 0.8 need not exist in a cluster that has none of its databases.
+      const page = await clusters.call(cluster, "list", { after });
+      if (page.names.some(isGranted)) throw error;
+      return page;
+    },
+  );
+  return { names: names.filter(isGranted), moved: moved.filter(({ name }) => isGranted(name)), next };
+}
+
+/** @throws NodeError if two clusters list a name that has never moved */
+function listedNames(parts: readonly Part[]): Set<string> {
+  const moved = new Set(parts.flatMap((part) => part.moved.map(({ name }) => name)));
+  const owners = new Map<string, string>();
+  for (const { cluster, names } of parts) {
+    for (const name of names) {
+      const first = owners.getOrInsert(name, cluster);
+      if (first === cluster || moved.has(name)) continue;
+      throw new NodeError("data_damaged", twoCopiesText(name, [first, cluster].sort()));
+    }
+  }
+  return new Set(owners.keys());
+}

@@ -46,8 +46,22 @@ export class SessionFacts implements ServerFacts {
     this.#deps = deps;
     this.#transactions = transactions;
     this.temporary = new TemporaryTables(deps.node, transactions);
-    this.locks = new SessionLocks(deps.locks, deps.connectionId);
+    this.locks = new SessionLocks(deps.locks, deps.connectionId, (database) => this.#warnIfAway(database));
     this.userVariables = new OwnVariables(deps.memory);
+  }
+
+  async #warnIfAway(database: string): Promise<void> {
+    const { compatibility, fleet } = this.#deps;
+    // This also finds the route of a database that has moved since its last use.
+    await compatibility.remote?.refresh(database);
+    const owner = fleet?.clusterOf(database);
+    if (owner === undefined) return;
+    const message =
+      `The lock excludes only this cluster's clients, although ${database} is in cluster ${owner}; ` +
+      "give all clients that take it the same cluster's address";
+    // A statement without tables would otherwise add to the previous statement's warnings.
+    this.warnings = [];
+    this.#transactions.warnings.push({ code: 1105, message });
   }
 
   get database(): string {

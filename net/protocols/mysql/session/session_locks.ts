@@ -19,11 +19,16 @@ interface LockContext {
 export class SessionLocks {
   readonly #locks: NamedLocks;
   readonly #owner: number;
+  readonly #beforeTake: (database: string) => Promise<void>;
   /** The results in the current statement, by `LockCall.start`. */
   readonly #results = new Map<number, number | null>();
 
-  /** @param owner the connection's id */
-  constructor(locks: NamedLocks, owner: number) {
+  /**
+   * @param owner the connection's id
+   * @param beforeTake is called with the current database before each GET_LOCK
+   */
+  constructor(locks: NamedLocks, owner: number, beforeTake: (database: string) => Promise<void>) {
+    this.#beforeTake = beforeTake;
     this.#locks = locks;
     this.#owner = owner;
   }
@@ -91,6 +96,7 @@ export class SessionLocks {
     const own = `${database}/${name.toLowerCase()}`;
     switch (word) {
       case "GET_LOCK":
+        await this.#beforeTake(database);
         return await this.#locks.take(own, this.#owner, Number(seconds) || 0, signal);
       case "RELEASE_LOCK":
         return await this.#locks.release(own, this.#owner);

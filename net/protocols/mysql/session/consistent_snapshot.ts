@@ -4,12 +4,18 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import type { NodeService } from "../../../../core/service/node_service.ts";
+import type { FleetAccess } from "../../../server/access/fleet_access.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
 import type { Present, ReadLock } from "./read_locks.ts";
 
 export type SnapshotNode = Pick<NodeService, "hasFleetStore" | "changeIndex" | "locate">;
+
+interface SnapshotDeps {
+  readonly node: SnapshotNode;
+  readonly fleet?: Pick<FleetAccess, "clusterOf"> | undefined;
+}
 
 /** One database's part of a snapshot. */
 interface Part {
@@ -27,14 +33,14 @@ const LATEST: LogIndex = Number.MAX_SAFE_INTEGER;
 /** The state of all databases at one log index. It starts each session's snapshot on demand. */
 export class ConsistentSnapshot {
   readonly release: () => void;
-  readonly #node: SnapshotNode;
+  readonly #deps: SnapshotDeps;
   /** The read locks whose state the client expects to see. */
   readonly #locks: readonly ReadLock[];
   readonly #parts = new Map<string, Part>();
   #index: LogIndex;
 
-  constructor(node: SnapshotNode, { index, locks, release }: Present) {
-    this.#node = node;
+  constructor(deps: SnapshotDeps, { index, locks, release }: Present) {
+    this.#deps = deps;
     this.#index = index;
     this.#locks = locks;
     this.release = release;
@@ -91,7 +97,7 @@ export class ConsistentSnapshot {
   }
 
   async #isAway(database: string): Promise<boolean> {
-    const node = this.#node;
+    const { node } = this.#deps;
     if (!node.hasFleetStore() || node.changeIndex(database) > 0) return false;
     return (await node.locate(database, LIMITS.moveHoldMsMax)).state === "away";
   }
@@ -99,10 +105,12 @@ export class ConsistentSnapshot {
   #requireLockedState(database: string, { isAway }: Part, shownIndex: LogIndex): void {
     // Recording a lock changes the settings database.
     if (database === SETTINGS_DATABASE) return;
-    for (const { connectionId, index, databases } of this.#locks) {
-      const named = databases.find(([name]) => name === database)?.[1];
-      const isUnknown = isAway && named === undefined && index !== undefined;
-      if (!isUnknown && shownIndex <= (named ?? index ?? LATEST)) continue;
+    const owner = this.#deps.fleet?.clusterOf(database);
+    for (const { connectionId, index, clusters, databases } of this.#locks) {
+      const lockedIndex = databases.find(([name]) => name === database)?.[1] ??
+        (isAway ? clusters?.find(([name]) => name === owner)?.[1] : index);
+      const isUnknown = lockedIndex === undefined && index !== undefined;
+      if (!isUnknown && shownIndex <= (lockedIndex ?? LATEST)) continue;
       const change = isUnknown ? "is in another cluster, and may have changed" : "changed";
       throw new MysqlFailure(
         1020,

@@ -11,6 +11,8 @@ export interface ReadLock {
   readonly connectionId: number;
   /** Set if the lock covers every database. It is an index of this cluster's Raft log. */
   readonly index?: LogIndex;
+  /** The same for each of the fleet's other clusters that responded. */
+  readonly clusters?: readonly (readonly [name: string, index: LogIndex])[] | undefined;
   /** Each index belongs to the Raft log of the database's own cluster. */
   readonly databases: readonly (readonly [name: string, index: LogIndex])[];
 }

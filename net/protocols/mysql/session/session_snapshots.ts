@@ -68,11 +68,11 @@ export class SessionSnapshots {
   async lockAll(current: string, signal: CancelSignal): Promise<void> {
     if (this.hasGlobalLock) return await this.lockSome([], signal);
     const present = await this.#deps.readLocks.holdPresent(this.#account, true);
-    const snapshot = new ConsistentSnapshot(this.#deps.node, { ...present, locks: [] });
+    const snapshot = new ConsistentSnapshot(this.#deps, { ...present, locks: [] });
     try {
       await this.#lockedSession(current).then((session) => snapshot.openFirst(current, session, signal))
         .catch(ignoreUnusable);
-      await this.#record(snapshot.state, signal);
+      await this.#record({ ...snapshot.state, clusters: await this.#deps.fleet?.logIndexes() }, signal);
     } catch (error) {
       snapshot.release();
       await this.lockedReads.close();
@@ -125,10 +125,13 @@ export class SessionSnapshots {
       return await this.enter(database, session, "schema", signal).catch(ignoreUnusable);
     }
     if (session.isolation === "read_committed") return void this.#warnings.push(NO_SNAPSHOT);
-    const { node, readLocks } = this.#deps;
+    const { readLocks } = this.#deps;
     this.#ofTransaction = "failed";
     const mayWrite = session.isolation === "serializable" && !session.onlyReads;
-    this.#ofTransaction = new ConsistentSnapshot(node, await readLocks.holdPresent(this.#account, mayWrite));
+    this.#ofTransaction = new ConsistentSnapshot(
+      this.#deps,
+      await readLocks.holdPresent(this.#account, mayWrite),
+    );
     await this.#ofTransaction.openFirst(database, session, signal).catch(ignoreUnusable);
   }
 

@@ -4,6 +4,7 @@ import { timeText } from "../../../core/base/text/time_text.ts";
 import { type Client, type DatabaseLocation, type FleetInfo, isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { copyRevocations, copyTokens } from "../fleet/copy_tokens.ts";
+import { tokensOf } from "../fleet/differing_accounts.ts";
 import { onAvailable, OPTIONAL_MS_MAX, ownPeer, type Peer, peersOf } from "../fleet/peers.ts";
 import { isUnknownStep, stepsOf } from "../fleet/run_step.ts";
 import { findContent } from "./upload.ts";
@@ -106,12 +107,17 @@ export class FleetRestore {
 
   /** Call last. It adds the tokens that were created since the backup. */
   async copyTokens(): Promise<void> {
-    await onAvailable(
+    const { output, signal } = this.context;
+    const others = await onAvailable(
       this.#others,
       "read the tokens of",
       this.context,
-      (other) => copyTokens(other, this.#own),
+      (other) => tokensOf(other).next(),
     );
+    await copyTokens(others, this.#own, this.context).catch((error) => {
+      signal.throwIfAborted();
+      output.stderr(`Warning: ${error.message}\n`);
+    });
   }
 
   /** Throws if the cluster still lacks a database that was moved to it. */

@@ -1,12 +1,9 @@
 /** Copies all tokens or revocations from one cluster to another. See `net/client/cluster/fleet_tokens.ts`. */
 import { REVOKED_TABLE } from "../../../core/base/tables/revoked_tokens.ts";
-import { TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import { addingRevocations, addingTokens, type Revocation } from "../../client/cluster/fleet_tokens.ts";
 import { readSettings, writeSettings } from "../../client/cluster/settings_rows.ts";
-import type { Peer } from "./peers.ts";
-
-/** The number of rows per request. A token's row has a few hundred bytes. */
-const PAGE_ROWS = 1_000;
+import { accountsProblem, differingAccounts, PAGE_ROWS, tokensOf } from "./differing_accounts.ts";
+import { type FleetContext, onEach, type Peer } from "./peers.ts";
 
 export async function* revocationsOf({ client, call }: Peer): AsyncGenerator<Revocation[]> {
   const select = `SELECT id, created_ms FROM ${REVOKED_TABLE} WHERE (id, created_ms) > (?, ?)
@@ -24,12 +21,21 @@ export async function copyRevocations(from: Peer, to: Peer): Promise<void> {
   }
 }
 
-/** Call `copyRevocations` for all clusters first, so that a revoked token never works in between. */
-export async function copyTokens(from: Peer, to: Peer): Promise<void> {
-  const select = `SELECT ${TOKEN_COLUMNS} FROM tokens WHERE id > ? ORDER BY id LIMIT ${PAGE_ROWS}`;
-  for (let after: string | undefined = ""; after !== undefined;) {
-    const rows: TokenRow[] = await readSettings<TokenRow>(from.client, select, [after], from.call);
-    if (rows.length > 0) await writeSettings(to.client, addingTokens(rows), to.call);
-    after = rows[PAGE_ROWS - 1]?.[0];
-  }
+/**
+ * Skips the accounts whose copies differ, with a warning. Call `copyRevocations` for all clusters first, so that a
+ * revoked token never works in between.
+ */
+export async function copyTokens(
+  sources: readonly Peer[],
+  to: Peer,
+  { output }: Pick<FleetContext, "output">,
+): Promise<void> {
+  const differing = await differingAccounts([...sources, to]);
+  const skipped = new Set(differing.map(({ id }) => id));
+  await onEach(sources, "copy the tokens of", async (from) => {
+    for await (const rows of tokensOf(from)) {
+      await writeSettings(to.client, addingTokens(rows.filter(([id]) => !skipped.has(id))), to.call);
+    }
+  });
+  if (differing.length > 0) output.stderr(`Warning: ${accountsProblem(differing)}\n`);
 }

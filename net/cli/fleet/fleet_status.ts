@@ -6,6 +6,7 @@ import { alignTable, formatBytes, visible } from "../../common/table_format.ts";
 import { EXIT } from "../command.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { formatJson } from "../terminal/json_output.ts";
+import { ACCOUNTS_ADVICE, differenceText, differingAccounts } from "./differing_accounts.ts";
 import { type FleetContext, type Peer, peersOf, requireFleet } from "./peers.ts";
 
 interface ClusterReport extends Pick<Peer, "name" | "clusterId" | "urls" | "state"> {
@@ -46,17 +47,30 @@ export async function showFleet(
   const problems = clusters.flatMap(({ name, problems }) =>
     problems.map((problem) => `cluster ${name}: ${problem}`)
   );
-  if (json) output.stdout(formatJson({ id, cluster, clusters }));
-  else {
+  // Like the unfinished moves, the accounts need a leader and an admin token.
+  const accounts = await differingAccounts(peers.filter((_, at) => found[at]!.moves !== undefined)).catch(
+    (error) => {
+      context.signal.throwIfAborted();
+      output.stderr(`Warning: ${describeError(error)}\n`);
+      return [];
+    },
+  );
+  if (json) {
+    const differingUsers = accounts.map(({ copies, ...account }) => ({
+      ...account,
+      clusters: [...copies.keys()].sort(),
+    }));
+    output.stdout(formatJson({ id, cluster, clusters, differingUsers }));
+  } else {
     const header = ["cluster", "state", "databases", "size", "free disk", "reads/s", "writes/s", "urls"];
     const isNumber = header.map((_, at) => at >= 2 && at < 7);
     output.stdout(`Fleet ${id}\n\n${alignTable(header, clusters.map(toRow), isNumber, output.columns)}`);
-    for (
-      const [heading, lines] of [["Unfinished moves", clusters.flatMap(moveLines)], [
-        "Problems",
-        problems,
-      ]] as const
-    ) {
+    const sections = {
+      "Unfinished moves": clusters.flatMap(moveLines),
+      "Differing users": accounts.length === 0 ? [] : [...accounts.map(differenceText), ACCOUNTS_ADVICE],
+      "Problems": problems,
+    };
+    for (const [heading, lines] of Object.entries(sections)) {
       if (lines.length > 0) {
         output.stdout(`\n${heading}:\n${lines.map((line) => `  ${visible(line)}\n`).join("")}`);
       }

@@ -10,6 +10,7 @@ import { CLUSTER_URLS_MAX } from "../../common/fleet_names.ts";
 import { isUnfinished } from "../backup/archive/unfinished_restore.ts";
 import { type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import { copyRevocations, copyTokens } from "./copy_tokens.ts";
+import { accountsProblem, differingAccounts } from "./differing_accounts.ts";
 import { optionDifference, optionsOf } from "./node_options.ts";
 import {
   type FleetContext,
@@ -55,6 +56,11 @@ export async function joinFleet(
   const before = await survey(own, context);
   const members = before.others.filter(({ state }) => state !== "joining");
   await requireSameOptions(own, members, `join the fleet as ${name}`);
+  // A member joins again to receive revocations or to end a restore, which must not wait for other accounts.
+  const differing = before.listed?.state === "member" ? [] : await differingAccounts([own, ...members]);
+  if (differing.length > 0) {
+    throw new Error(`Cannot join the fleet as ${name}: ${accountsProblem(differing)}`);
+  }
   // This fails if the store has lost the newest list of clusters, whose place the next one would take.
   await onEach(members, "update", ({ step }) => step("refresh", {}));
   await own.step("join", { cluster: name, urls: clusterUrls ?? await nodeUrls(own) });
@@ -64,7 +70,7 @@ export async function joinFleet(
   try {
     await onEach(others, "update", ({ step }) => step("refresh", {}));
     await onEach(others, "copy the revoked tokens of", (other) => copyRevocations(other, own));
-    await onEach(others, "copy the tokens of", (other) => copyTokens(other, own));
+    await copyTokens(others, own, context);
   } catch (cause) {
     const advice = `Run the command again, or cancel it with walraft fleet leave ${name}`;
     throw new Error(`${(cause as Error).message}. ${advice}`, { cause });
@@ -106,6 +112,10 @@ export async function leaveFleet(name: string, context: FleetContext): Promise<v
     await requireNoDatabases(leaving);
     // An interrupted revocation may have reached only this cluster.
     await onEach(others, "update", (other) => copyRevocations(leaving, other));
+    const differing = (await differingAccounts(peers)).filter(({ copies }) => copies.has(name));
+    if (differing.length > 0) {
+      throw new Error(`Cannot remove cluster ${name} from the fleet: ${accountsProblem(differing)}`);
+    }
     const [failure] = (await releaseCopies([leaving], peers, () => true, context)).failures;
     if (failure !== undefined) {
       throw new Error(`Cannot drop the old copy of ${failure.name}: ${failure.error}`);
@@ -168,7 +178,7 @@ export async function replaceCluster(options: MembershipOptions, context: FleetC
   // Without tokens, applications cannot write to a new cluster before its databases are restored.
   const hasData = isSuccessor(own.clusterId, former.clusterId) ||
     (await own.client.databasesMatching("*", own.call)).length > 0;
-  if (hasData) await onEach(others, "copy the tokens of", (other) => copyTokens(other, own));
+  if (hasData) await copyTokens(others, own, context);
   await printMember(context);
   if (hasData) return;
   context.output.stdout(

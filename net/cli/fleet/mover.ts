@@ -7,6 +7,7 @@ import { moveDatabase, type MovePlan, type RunStep } from "./move_database.ts";
 import type { Peer } from "./peers.ts";
 import { isUnavailable } from "./release_copies.ts";
 import { stepsOf } from "./run_step.ts";
+import { AccountsDiffer } from "./settings_changes.ts";
 import { SettingsCopier } from "./settings_copier.ts";
 
 export interface MoveOutcome {
@@ -71,8 +72,8 @@ export class Mover {
         failure = error;
         mayRetry = isUnavailable(error)
           ? ++unavailableCount < UNAVAILABLE_ATTEMPTS_MAX
-          : isWalraftError(error) &&
-            ["transaction_conflict", "view_expired", "queue_full"].includes(error.code);
+          : error instanceof AccountsDiffer || isWalraftError(error) &&
+              ["transaction_conflict", "view_expired", "queue_full"].includes(error.code);
       }
       if (!mayRetry || attempt === ATTEMPTS_MAX || this.#signal.aborted) {
         return await this.#outcomeOf(name, source, failure);

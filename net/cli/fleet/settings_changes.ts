@@ -1,7 +1,7 @@
 /** Computes the writes that give a database the same settings in the target of its move as in the source. */
 import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import { matches } from "../../../core/base/names/name_pattern.ts";
-import type { TokenRow } from "../../../core/base/tables/token_table.ts";
+import { accountDifferences, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import { HOLDS_TABLE } from "../../../core/group/holds/hold_table.ts";
 import { ALL_DATABASES, CREATE_QUOTAS } from "../../../core/service/quota_table.ts";
 import { addingTokens } from "../../client/cluster/fleet_tokens.ts";
@@ -13,6 +13,7 @@ import {
   compatibilityWrites,
 } from "../../common/compatibility_table.ts";
 import { type DatabaseSettings, fieldsIn, REPLACED } from "./database_settings.ts";
+import { accountsProblem } from "./differing_accounts.ts";
 
 /** One of the two clusters, and its settings for the database. */
 export interface Side extends DatabaseSettings {
@@ -24,6 +25,9 @@ export interface Side extends DatabaseSettings {
 export class MoveRefused extends Error {
   override name = "MoveRefused";
 }
+
+/** This refusal can be temporary, while an account statement is in progress. */
+export class AccountsDiffer extends MoveRefused {}
 
 /**
  * Returns no statements if the target already has the settings. The statements affect no other database, except
@@ -68,33 +72,17 @@ function tokenChanges(name: string, source: Side, target: Side): SqlStatement[] 
   const present = new Map(target.rows.tokens?.map((row) => [row[0], row]));
   const tokens = source.rows.tokens ?? [];
   const missing = tokens.filter((row) => !present.has(row[0]) && hasAccess(row, name));
-  const updates = tokens.flatMap((row) => {
-    const other = present.get(row[0]);
-    if (other === undefined || !(hasAccess(row, name) || hasAccess(other, name))) return [];
-    // Only a MySQL account can differ, because its statements change it in one cluster.
-    const sharedPart = (each: TokenRow) => [
-      each[1],
-      each[2],
-      grantsOf(each).filter(({ database }) => database !== name && matches(database, name)),
-    ];
-    if (!isSame(sharedPart(row), sharedPart(other))) {
-      throw new MoveRefused(
-        `the MySQL user ${
-          row[0]
-        } has another password or other global privileges in cluster ${target.cluster} ` +
-          `than in ${source.cluster}; run the same ALTER USER, GRANT and REVOKE statements in both`,
-      );
-    }
-    const isOwn = ({ database }: Grant): boolean => database === name;
-    const own = grantsOf(row).filter(isOwn);
-    if (isSame(own, grantsOf(other).filter(isOwn))) return [];
-    // Concurrent moves change the grants for other databases.
-    const sql = `UPDATE tokens SET grants = (SELECT json_group_array(json(value)) FROM (
-      SELECT value FROM json_each(grants) WHERE value ->> 'database' != ?1 UNION ALL SELECT value FROM json_each(?2)
-    )) WHERE id = ?3`;
-    return [{ sql, params: [name, JSON.stringify(own), row[0]] }];
-  });
-  return [...missing.length === 0 ? [] : addingTokens(missing), ...updates];
+  for (const row of tokens) {
+    const [id] = row;
+    const other = present.get(id);
+    if (other === undefined || !(hasAccess(row, name) || hasAccess(other, name))) continue;
+    // Only a MySQL account can differ, because a token never changes.
+    const differences = accountDifferences([row, other], (database) => matches(database, name));
+    if (differences.length === 0) continue;
+    const copies = new Map([[source.cluster, row], [target.cluster, other]]);
+    throw new AccountsDiffer(accountsProblem([{ id, copies, differences }]));
+  }
+  return missing.length === 0 ? [] : addingTokens(missing);
 }
 
 function grantsOf([, , , grants]: TokenRow): Grant[] {

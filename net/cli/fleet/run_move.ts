@@ -1,197 +1,194 @@
 /** Implements `walraft move`: selects the databases, checks them, moves them, and drops the old copies. */
 import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
-import { restoringText } from "../../../core/base/failures/move_errors.ts";
 import { matches } from "../../../core/base/names/name_pattern.ts";
-import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { matchDatabases } from "../../client/database_patterns.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { EXIT } from "../command.ts";
 import { formatJson } from "../terminal/json_output.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
-import { type MoveOutcome, Mover } from "./mover.ts";
+import { checkMoves } from "./move_checks.ts";
+import { isBalanced } from "./move_plans.ts";
 import {
-  type ClusterOptions,
-  hasRelease07,
-  optionDifference,
-  optionsOf,
-  versionDifference,
-} from "./node_options.ts";
-import { type FleetContext, onEach, type Peer, peersOf, requireFleet } from "./peers.ts";
+  listClusters,
+  type Listing,
+  select,
+  type Selected,
+  type SelectionOptions,
+  userDatabases,
+  weightOf,
+} from "./move_selection.ts";
+import type { MoveOutcome, Mover } from "./mover.ts";
+import { type FleetContext, type Peer, peersOf, requireFleet } from "./peers.ts";
 import { releaseCopies, type Released } from "./release_copies.ts";
-import { isUnknownStep } from "./run_step.ts";
-import { MoveRefused } from "./settings_changes.ts";
 
-export interface MoveOptions {
-  readonly patterns: readonly string[];
-  readonly to: string;
+export interface MoveOptions extends SelectionOptions {
+  /** The targets' names, separated by commas. Undefined stands for all members. */
+  readonly to: string | undefined;
   readonly concurrency: number;
   readonly dryRun: boolean;
   readonly json: boolean;
-}
-
-interface Selected {
-  readonly name: string;
-  readonly source: Peer;
-  readonly bytes: number;
-  /** Why the database cannot move. */
-  refusal?: string | undefined;
 }
 
 /** One database in the command's result. */
 interface Entry {
   readonly name: string;
   readonly from: string;
+  readonly to: string;
   readonly bytes: number;
   readonly result: MoveOutcome["result"] | "already_there" | "would_move" | "refused" | "not_started";
+  readonly consumers?: readonly string[] | undefined;
   readonly error?: string | undefined;
 }
 
+/** Each round of a drain moves what was created during the previous one. More rounds show that this never ends. */
+const ROUNDS_MAX = 20;
+
 export async function runMove(options: MoveOptions, context: FleetContext): Promise<number> {
-  const { patterns, to, concurrency, dryRun } = options;
   const peers = peersOf((await requireFleet(context)).clusters, context).filter(({ state }) =>
     state !== "joining"
   );
-  const target = peers.find(({ name, state }) => name === to && state === "member");
-  if (target === undefined) {
-    throw new Error(`Cannot move to ${to}: the fleet has no such member; walraft fleet lists the clusters`);
-  }
-  const selected = await select(patterns, peers, target, context);
-  const moving = selected.filter(({ source, refusal }) => source !== target && refusal === undefined);
-  const targetOptions = await requireCompatible([...new Set(moving.map(({ source }) => source))], target);
-  if (moving.length > 0) await requireFit(target, moving.reduce((sum, { bytes }) => sum + bytes, 0));
-  const mover = new Mover(target, context.signal, targetOptions !== undefined && hasRelease07(targetOptions));
-  await forEachConcurrently(
-    moving,
-    concurrency,
-    (database) =>
-      mover.copierFrom(database.source).check(database.name).catch((error) => {
-        if (!(error instanceof MoveRefused)) throw error;
-        database.refusal = error.message;
-      }),
-  );
-
-  const entries = new Map(selected.map(({ name, source, bytes, refusal: error }): [string, Entry] => {
-    const pending = source === target ? "already_there" : dryRun ? "would_move" : "not_started";
-    return [name, {
-      name,
-      from: source.name,
-      bytes,
-      result: error === undefined ? pending : "refused",
-      error,
-    }];
-  }));
-  if (dryRun || selected.some(({ refusal }) => refusal !== undefined)) {
-    const shown = [...entries.values()].filter(({ result }) =>
-      result === "would_move" || result === "refused"
-    );
-    for (const entry of shown) printEntry("", entry, options, context);
-    return report([...entries.values()], undefined, options, context);
-  }
-  await moveAll(mover, moving, entries, options, context);
+  const entries = new Map<string, Entry>();
   let released: Released | undefined;
   try {
-    const isSelected = (name: string): boolean => patterns.some((pattern) => matches(pattern, name));
-    if (!context.signal.aborted && !mover.hasGivenUp) {
+    if (await moveInRounds(peers, entries, options, context)) {
+      const isSelected = (name: string): boolean =>
+        options.patterns.some((pattern) => matches(pattern, name));
       released = await releaseCopies(peers, peers, isSelected, context);
     }
   } catch (error) {
-    report([...entries.values()], undefined, options, context);
+    if (entries.size > 0) report([...entries.values()], undefined, options, context);
     throw error;
   }
   return report([...entries.values()], released, options, context);
 }
 
-/** Lists the target last, so that it has every database that an earlier run is still moving. */
-async function select(
-  patterns: readonly string[],
-  peers: readonly Peer[],
-  target: Peer,
-  { client, output, signal }: FleetContext,
-): Promise<Selected[]> {
-  const list = async (source: Peer) => {
-    const { moves, isRestoring } = await source.step("unfinished", {});
-    for (const { name, state } of moves) {
-      // A listing omits a database while it arrives.
-      if (state === "arriving") await source.step("settle", { name, abort: false });
-    }
-    const lost = moves.filter(({ name, state }) =>
-      state === "lost" && patterns.some((each) => matches(each, name))
+function targetsOf(peers: readonly Peer[], { to, fromCluster }: MoveOptions): Peer[] {
+  const members = peers.filter(({ state }) => state === "member");
+  const named = (direction: string, name: string): Peer => {
+    const member = members.find((peer) => peer.name === name);
+    if (member !== undefined) return member;
+    throw new Error(
+      `Cannot move ${direction} ${name}: the fleet has no such member; walraft fleet lists the clusters`,
     );
-    const matched = matchDatabases(await source.client.databases(source.call), patterns);
-    return { source, moves, isRestoring, lost, ...matched };
   };
-  const listings = [
-    ...await onEach(peers.filter((peer) => peer !== target), "list the databases of", list),
-    ...await onEach([target], "list the databases of", list),
-  ];
-  const found = new Map<string, Selected>();
-  for (const { source, selected, lost, undone } of listings) {
-    for (const { name, bytes, undone: isUndone } of selected) {
-      const refusal = name === SETTINGS_DATABASE
-        ? "every cluster has its own settings database"
-        : isUndone && source !== target
-        ? "it is a copy that a rollback kept; drop it, or branch it and move the branch"
-        : undefined;
-      // This listing fails if two clusters serve the name. Otherwise, the database has just moved.
-      if (found.has(name) && name !== SETTINGS_DATABASE) {
-        await client.databases({ prefix: name, limit: 1, signal });
-      }
-      found.set(name, { name, source, bytes, refusal });
+  if (fromCluster !== undefined) named("from", fromCluster);
+  return to?.split(",").map((name) => named("to", name)) ?? members;
+}
+
+/** Only a drain has more than one round. Returns whether to drop the old copies. */
+async function moveInRounds(
+  peers: readonly Peer[],
+  entries: Map<string, Entry>,
+  options: MoveOptions,
+  context: FleetContext,
+): Promise<boolean> {
+  const { fromCluster, concurrency, dryRun } = options;
+  const targets = targetsOf(peers, options);
+  for (let round = 1;; round++) {
+    const listings = await listClusters(peers, targets);
+    const selected = await select(listings, targets, options, context);
+    const moving = selected.filter(({ source, target }) => source !== target);
+    const movers = await checkMoves(moving, peers, concurrency, context.signal);
+    for (const database of selected) entries.set(database.name, entryOf(database, dryRun));
+    if (fromCluster === undefined || dryRun || moving.length === 0) {
+      noteLeftBehind(listings, targets, options, context);
     }
-    for (const { name } of lost) {
-      found.set(name, { name, source, bytes: 0, refusal: "it is lost; see walraft fleet" });
+    if (round === 1 && targets.length > 1) notePlan(listings, targets, moving, options, context);
+    if (dryRun || selected.some(({ refusal }) => refusal !== undefined)) {
+      const shown = entries.values().filter(({ result }) => result === "would_move" || result === "refused");
+      for (const entry of shown) printEntry("", entry, options, context);
+      return false;
     }
-    if (undone.length > 0 && source !== target) {
+    if (round > ROUNDS_MAX && moving.length > 0) {
+      context.output.stderr(
+        `Clients keep creating databases in cluster ${fromCluster}; move their template, or change their address\n`,
+      );
+      return true;
+    }
+    await moveAll(movers, moving, entries, options, context);
+    if (mustStop(movers, context)) return false;
+    if (fromCluster === undefined || moving.length === 0 || !entries.values().every(isFinished)) return true;
+  }
+}
+
+function entryOf(
+  { name, source, target, bytes, consumers, refusal: error }: Selected,
+  dryRun: boolean,
+): Entry {
+  const pending = source === target ? "already_there" : dryRun ? "would_move" : "not_started";
+  const result = error === undefined ? pending : "refused";
+  return { name, from: source.name, to: target.name, bytes, result, consumers, error };
+}
+
+function isFinished({ result }: Entry): boolean {
+  return ["moved", "already_there", "dropped"].includes(result);
+}
+
+function mustStop(movers: ReadonlyMap<Peer, Mover>, { signal }: FleetContext): boolean {
+  return signal.aborted || movers.values().some(({ hasGivenUp }) => hasGivenUp);
+}
+
+/** Names the copies that cannot move. For a drain, it reports everything that would block `walraft fleet leave`. */
+function noteLeftBehind(
+  listings: readonly Listing[],
+  targets: readonly Peer[],
+  { patterns, fromCluster }: MoveOptions,
+  { output }: FleetContext,
+): void {
+  for (const listing of listings.filter(({ source }) => !targets.includes(source))) {
+    const { name: cluster } = listing.source;
+    if (cluster !== (fromCluster ?? cluster)) continue;
+    const matched = matchDatabases(listing.databases, patterns);
+    const { selected, undone } = fromCluster === undefined
+      ? matched
+      : matchDatabases(listing.databases, ["*"]);
+    if (undone.length > 0) {
+      const advice = fromCluster === undefined ? "" : `; drop them before walraft fleet leave ${cluster}`;
       output.stderr(
-        `Note: cluster ${source.name} keeps the copies that a rollback saved: ${undone.join(", ")}\n`,
+        `Note: cluster ${cluster} keeps the copies that a rollback saved: ${undone.join(", ")}${advice}\n`,
       );
     }
+    const [example, ...more] = new Set(selected).difference(new Set(matched.selected));
+    if (example === undefined) continue;
+    output.stderr(
+      `Note: cluster ${cluster} keeps the databases that do not match: ${example.name}${
+        more.length > 0 ? ` and ${more.length} more` : ""
+      }\n`,
+    );
   }
-  // A database may have been dropped before an earlier run could drop its old copy.
-  const known = [...found.keys(), ...listings.flatMap(({ moves }) => moves.map(({ name }) => name))];
-  const unmatched = patterns.find((pattern) => !known.some((name) => matches(pattern, name)));
-  // Only names that were found in other clusters cannot concern a cluster that is being restored.
-  const involved = [target, ...found.values().map(({ source }) => source)];
-  const isExact = unmatched === undefined && patterns.every((pattern) => !pattern.includes("*"));
-  for (const { source, isRestoring } of listings) {
-    if (!isRestoring || (isExact && !involved.includes(source))) continue;
-    throw new Error(`Cannot move ${patterns.join()}: cluster ${source.name} ${restoringText(source.name)}`);
-  }
-  if (unmatched !== undefined) throw new Error(`Cannot move ${unmatched}: no database matches`);
-  return [...found.values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
 
-/** Returns the target's options, unless there is nothing to move. */
-async function requireCompatible(
-  sources: readonly Peer[],
-  target: Peer,
-): Promise<ClusterOptions | undefined> {
-  if (sources.length === 0) return undefined;
-  const [to, ...others] = await onEach([target, ...sources], "read the options of", async (peer) => ({
-    ...await optionsOf(peer),
-    hasArchive: (await peer.client.cluster(peer.call)).archive !== undefined,
-  }));
-  for (const from of others) {
-    const lacksArchive = from.hasArchive && !to!.hasArchive
-      ? `cluster ${from.name} has an archive, but ${target.name} has none; start its nodes with --archive`
-      : undefined;
-    const reason = versionDifference(from, to!) ?? optionDifference(from, to!) ?? lacksArchive;
-    if (reason !== undefined) throw new Error(`Cannot move databases to ${target.name}: ${reason}`);
+/** Prints what each target will have after the moves. */
+function notePlan(
+  listings: readonly Listing[],
+  targets: readonly Peer[],
+  moving: readonly Selected[],
+  options: MoveOptions,
+  { output }: FleetContext,
+): void {
+  const names = new Set(moving.map(({ name }) => name));
+  const loads: number[] = [];
+  for (const listing of listings.filter(({ source }) => targets.includes(source))) {
+    const databases = [
+      ...userDatabases(listing).filter(({ name }) => !names.has(name)),
+      ...moving.filter(({ target }) => target === listing.source),
+    ];
+    const size = formatBytes(weightOf(databases, { balanceBy: "size" }));
+    output.stderr(`Planned databases in cluster ${listing.source.name}: ${databases.length} (${size})\n`);
+    loads.push(weightOf(databases, options));
   }
-  return to;
-}
-
-async function requireFit(target: Peer, bytes: number): Promise<void> {
-  await onEach(
-    [target],
-    "move databases to",
-    ({ step }) => step("vet", { bytes }).catch((error) => isUnknownStep(error) || Promise.reject(error)),
+  if (
+    !options.balance ||
+    isBalanced(loads.reduce((a, b) => Math.min(a, b)), loads.reduce((a, b) => Math.max(a, b)))
+  ) return;
+  output.stderr(
+    "Note: the clusters will still differ by more than 10%, because no further move of a matching database helps\n",
   );
 }
 
 /** Records each outcome in `entries`. */
 async function moveAll(
-  mover: Mover,
+  movers: ReadonlyMap<Peer, Mover>,
   databases: readonly Selected[],
   entries: Map<string, Entry>,
   options: MoveOptions,
@@ -200,15 +197,15 @@ async function moveAll(
   // Every page is first copied and then verified, and each counts as half of the work.
   using bar = new ProgressBar(context.output, "moving", databases.reduce((sum, { bytes }) => sum + bytes, 0));
   let [doneBytes, doneCount] = [0, 0];
-  await forEachConcurrently(databases, options.concurrency, async ({ name, source, bytes }) => {
-    if (context.signal.aborted || mover.hasGivenUp) return;
+  await forEachConcurrently(databases, options.concurrency, async ({ name, source, target, bytes }) => {
+    if (mustStop(movers, context)) return;
     let ownBytes = 0;
     const advance = (reached: number): void => {
       const added = Math.max(0, Math.min(bytes, Math.floor(reached)) - ownBytes);
       ownBytes += added;
       bar.update(doneBytes += added);
     };
-    const outcome = await mover.move(
+    const outcome = await movers.get(target)!.move(
       name,
       source,
       (progress) => advance((progress.bytes + (progress.phase === "verifying" ? bytes : 0)) / 2),
@@ -222,14 +219,15 @@ async function moveAll(
 
 function printEntry(
   place: string,
-  { name, from, bytes, result, error }: Entry,
-  { to, json }: MoveOptions,
+  { name, from, to, bytes, result, consumers = [], error }: Entry,
+  { json }: MoveOptions,
   { output }: FleetContext,
 ): void {
   const route = `from ${from} to ${to}, ${formatBytes(bytes)}`;
+  const resets = consumers.length === 0 ? "" : `, and reset its consumers: ${consumers.join(", ")}`;
   const texts: Partial<Record<Entry["result"], string>> = {
     moved: `moved ${route}`,
-    would_move: `would move ${route}`,
+    would_move: `would move ${route}${resets}`,
     dropped: "dropped meanwhile",
     refused: `cannot move: ${error}`,
     failed: `not moved: ${error}`,
@@ -257,12 +255,12 @@ function report(
       `Databases: ${counts.join(", ") || "none"}${count > 0 ? `. Old copies dropped: ${count}` : ""}\n`,
     );
   }
-  if (results.has("refused")) {
+  if (results.has("refused") && !results.has("moved")) {
     output.stderr("Nothing was moved\n");
     return EXIT.failure;
   }
   const isDone = released !== undefined && failures.length === 0 &&
-    entries.every(({ result }) => ["moved", "already_there", "dropped"].includes(result));
+    entries.every(isFinished);
   if (dryRun || isDone) return EXIT.ok;
   output.stderr("The move is unfinished; run the same command again\n");
   return EXIT.failure;

@@ -1,8 +1,9 @@
 /** Copies the settings of the databases that one command moves between two clusters. */
+import { HOLDS_TABLE } from "../../../core/group/holds/hold_table.ts";
 import { readSettings, writeSettings } from "../../client/cluster/settings_rows.ts";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { copyRevocations } from "./copy_tokens.ts";
-import { type DatabaseSettings, SettingsReader } from "./database_settings.ts";
+import { type DatabaseSettings, fieldsIn, SettingsReader } from "./database_settings.ts";
 import type { MovePlan, WriteSettings } from "./move_database.ts";
 import type { Peer } from "./peers.ts";
 import { hasAccess, isSame, settingsChanges } from "./settings_changes.ts";
@@ -24,9 +25,10 @@ export class SettingsCopier {
     this.#target = new SettingsReader(target);
   }
 
-  /** Changes nothing. Throws MoveRefused if the settings cannot follow the database. */
-  async check(name: string): Promise<void> {
-    await this.#compare(name, await this.#source.read(name, []));
+  /** Changes nothing, and returns the database's consumers. Throws MoveRefused if the settings cannot follow it. */
+  async check(name: string): Promise<string[]> {
+    const { settings } = await this.#compare(name, await this.#source.read(name, []));
+    return fieldsIn(settings, HOLDS_TABLE).map((consumer) => String(consumer.name));
   }
 
   /**

@@ -6,6 +6,7 @@ import { isLoopback } from "../common/host_port.ts";
 import type { PortTls } from "../common/tcp/tls_connection.ts";
 import type { Access } from "../server/access/access.ts";
 import type { HttpExtension } from "../server/http/http_message.ts";
+import type { HttpMetrics } from "../server/http/metrics.ts";
 import { dialCluster } from "../server/relay/dial_cluster.ts";
 import { Relay } from "../server/relay/relay.ts";
 import { RelayServer } from "../server/relay/relay_server.ts";
@@ -19,6 +20,7 @@ export interface FleetRelayDeps {
   /** Receives the means to ask other clusters for a database. */
   readonly locator: Pick<Locator, "probes">;
   readonly access: Access;
+  readonly metrics: Pick<HttpMetrics, "relayedCalls">;
   readonly memory: ClientMemory;
   /** Lets relayed transactions finish before the node stops. */
   readonly drain: Drain;
@@ -40,6 +42,7 @@ export function openRelay(options: ServeOptions, deps: FleetRelayDeps): FleetRel
   const relay = new Relay({ ...deps, openPorts, dial: (url, id) => dialCluster(url, id, dialDeps) });
   access.useRelay(relay);
   deps.locator.probes = relay.clusters;
+  deps.metrics.relayedCalls = () => relay.callCount;
   const certificateName = (chain: string): string | undefined => tls?.server.clientNameOf(chain);
   return {
     extensions: [new RelayServer({ ...deps, openPorts, certificateName })],

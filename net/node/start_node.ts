@@ -105,7 +105,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const [waits, requests, pages] = [newWaits(clock, events), new Drain(), forPages(node, access, options)];
   const hrana = new HranaService(service, access, createDatabases, clock, random, metrics.memory);
   const shared = { node: service, access, createDatabases, clock, random, events, mysqlSnapshotIsolation };
-  const relay = await openFleetRelay(options, node, { ...shared, memory, drain: hrana.drain, tls });
+  const relay = await openFleetRelay(options, node, { ...shared, metrics, memory, drain: hrana.drain, tls });
   const isIsolated = (): boolean => node.member.isIsolated;
   const appDeps = { clock, metrics, ...waits, requests, events, version, isIsolated, ...pages };
   const appFor = appFactory(appDeps, hrana, random);

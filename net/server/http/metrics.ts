@@ -47,6 +47,8 @@ export class HttpMetrics {
   connectionsRejected = 0;
   /** The requests that a serving process can handle itself, wherever they ran. `--processes auto` follows their rate. */
   ownRequests = 0;
+  /** The calls that this node has sent to other clusters for its clients. Undefined without `--fleet`. */
+  relayedCalls: (() => number) | undefined;
   /** The certificates that this node presents to clients and peers. */
   readonly certificates: (Pick<ServerTls, "leftMs" | "problem"> & { authorityNames?: AuthorityNames })[] = [];
   #hasUnusableCertificate = false;
@@ -184,6 +186,11 @@ export class HttpMetrics {
       "Total time between the commit of a write and sending its response",
       this.writeResponseMs / 1_000,
     );
+    if (this.relayedCalls !== undefined) {
+      const help =
+        "Queries, writes and transactions that this node relayed to other clusters for its clients";
+      text += single("fleet_relayed_calls_total", "counter", help, this.relayedCalls());
+    }
     text += this.#renderTimerDelays();
     return text + single(
       "http_response_bytes_pending",

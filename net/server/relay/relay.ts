@@ -32,6 +32,10 @@ export class Relay implements ClientRelay {
     this.settings = new OwnerSettings(this.#deps);
   }
 
+  get callCount(): number {
+    return this.#deps.routes.callCount;
+  }
+
   anonymous(protocol: string): Credential {
     return { kind: "none", protocol, isLocal: this.#openPorts.get(protocol) === "local" };
   }

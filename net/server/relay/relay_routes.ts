@@ -39,6 +39,8 @@ export class RelayRoutes {
   readonly #deps: RouteDeps;
   readonly #routes = new RecentMap<string, Route>(ROUTES_MAX);
   readonly #clusters = new Map<string, ClusterLinks>();
+  /** The number of calls that were sent for clients. */
+  callCount = 0;
 
   constructor(deps: RouteDeps) {
     this.#deps = deps;
@@ -106,6 +108,7 @@ export class RelayRoutes {
     onLink?: (link: RelayLink) => void,
   ): Promise<RelayMethods[M]["response"]> {
     const { database, cluster, links } = route;
+    if (call.credential !== undefined) this.callCount++;
     for (let attempt = 1;; attempt++) {
       let link: RelayLink | undefined;
       try {

@@ -163,12 +163,9 @@ async function useRelay(fleet: Fleet): Promise<void> {
   const revoked = await connectMysql(fleet, "main", "app", "a password");
   await rejects(revoked.query("INSERT INTO t VALUES ('revoked')"), { errno: 1044 });
   await revoked.end();
-  await admin.query("ALTER USER app IDENTIFIED BY 'only in a'");
-  const changed = await connectMysql(fleet, "main", "app", "only in a");
-  await rejects(changed.query("SELECT * FROM t"), {
-    errno: 1152,
-    message: /no user app@% with this/,
-  });
+  await admin.query("ALTER USER app IDENTIFIED BY 'another'");
+  const changed = await connectMysql(fleet, "main", "app", "another");
+  await changed.query("SELECT * FROM t");
   changed.destroy();
   await rejects(admin.query("DROP DATABASE main"), { errno: 1152 });
   admin.destroy();
@@ -216,8 +213,7 @@ async function useMysqlWithoutOwner(fleet: Fleet): Promise<void> {
   deepStrictEqual((await plain.query("SELECT id FROM stays.t"))[0], [{ id: 1 }]);
   await plain.query("SELECT VERSION(), @@version_comment");
   for (const sql of ["SHOW DATABASES", "SELECT schema_name FROM information_schema.schemata"]) {
-    ok(!JSON.stringify((await plain.query(sql))[0]).includes('"main"'));
-    match(JSON.stringify((await plain.query("SHOW WARNINGS"))[0]), /covers only cluster a/);
+    await rejects(plain.query(sql), { errno: 1205, message: /Cannot list the databases of cluster b/ });
   }
   await plain.end();
   fleet.b.nodes[0]!.start();

@@ -187,9 +187,12 @@ async function movesMysql(fleet: ProcessFleet): Promise<void> {
       "CREATE USER app IDENTIFIED BY 'first'",
       "GRANT SELECT ON wiki.* TO app",
     ));
-  await mysql(fleet, "b", (client) => client.run("CREATE USER app IDENTIFIED BY 'second'"));
-  match(await fleet.fails("a", "move", "wiki", "--to", "b"), /MySQL user app@% has another password/);
-  await mysql(fleet, "b", (client) => client.run("ALTER USER app IDENTIFIED BY 'first'"));
+  await pinned(fleet, "b").database("_walraft").execute("UPDATE tokens SET grants = '[]' WHERE id = 'app@%'");
+  match(
+    await fleet.fails("a", "move", "wiki", "--to", "b"),
+    /MySQL user app@% differs .* privileges on wiki/,
+  );
+  await mysql(fleet, "b", (client) => client.run("GRANT SELECT ON wiki.* TO app"));
   await fleet.ok("a", "move", "wiki", "--to", "b");
 
   const read = (client: PacketClient) => client.run(...zone).then(() => client.rows("SELECT at FROM page"));

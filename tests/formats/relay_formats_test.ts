@@ -5,6 +5,7 @@ import { databaseMoved } from "../../core/base/failures/move_errors.ts";
 import { AS_ROWS } from "../../core/base/settings.ts";
 import { decodeExactly } from "../../core/node/calls/peer_calls.ts";
 import {
+  type NamePage,
   type OwnerMessage,
   RELAY_PROTOCOL,
   type RelayMessage,
@@ -53,11 +54,31 @@ const MESSAGES: readonly (RelayMessage | OwnerMessage)[] = [
   ["unserved"],
 ];
 
+const ACCOUNT = ["app@%", "00ff", "client", "[]", "note", 1_700_000_000_000, null] as const;
+const CLUSTER_MESSAGES: typeof MESSAGES = [
+  { method: "has", request: { database }, timeoutMs },
+  { method: "index", request: {}, timeoutMs },
+  { method: "list", request: { after: "" }, timeoutMs },
+  { method: "account", request: { id: "app@%" }, timeoutMs },
+  { method: "swap_account", request: { before: null, after: ACCOUNT }, timeoutMs },
+  [
+    "result",
+    {
+      names: [database],
+      moved: [{ name: "blog", epoch: 1, to: "b" }, { name: "wiki", epoch: 2, vacant: true }],
+      next: null,
+    } satisfies NamePage,
+  ],
+];
+
 Deno.test("the relay's frames keep their format", async () => {
   equal(RELAY_PROTOCOL, "walraft-relay/1");
-  const golden = (await Deno.readTextFile(new URL("v10/relay_frames.hex", import.meta.url))).trim().split(
-    "\n",
-  );
+  await compare("v10/relay_frames.hex", MESSAGES);
+  await compare("v12/relay_frames.hex", CLUSTER_MESSAGES);
+});
+
+async function compare(file: string, messages: typeof MESSAGES): Promise<void> {
+  const golden = (await Deno.readTextFile(new URL(file, import.meta.url))).trim().split("\n");
   const [written, read, chunks]: [string[], unknown[], Uint8Array[]] = [
     [],
     [],
@@ -73,8 +94,8 @@ Deno.test("the relay's frames keep their format", async () => {
     onTick: () => {},
     onClose: () => {},
   });
-  for (const [id, message] of MESSAGES.entries()) socket.send(id, message);
+  for (const [id, message] of messages.entries()) socket.send(id, message);
   await new Promise((resolve) => setTimeout(resolve));
   equal(written.join(""), golden.join(""));
-  deepStrictEqual(read, MESSAGES);
-});
+  deepStrictEqual(read, messages);
+}

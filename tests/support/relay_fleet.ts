@@ -2,9 +2,11 @@
 import type { NodeId } from "../../core/base/ids.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
-import type { Credential } from "../../net/common/principal.ts";
+import type { Principal } from "../../net/common/principal.ts";
+import { Accounts } from "../../net/protocols/mysql/accounts.ts";
 import type { Access } from "../../net/server/access/access.ts";
 import { sha256 } from "../../net/server/access/tokens.ts";
+import { OlderCluster } from "../../net/server/relay/other_clusters.ts";
 import { Relay } from "../../net/server/relay/relay.ts";
 import { RelayServer } from "../../net/server/relay/relay_server.ts";
 import type { RelayStream } from "../../net/server/relay/relay_socket.ts";
@@ -12,12 +14,14 @@ import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
 import { Drain } from "../../net/server/waits/drain.ts";
 import { ClientFleet } from "./client_fleet.ts";
 import { FleetClusters } from "./fleet_clusters.ts";
+import { type MysqlSession, MysqlSessions } from "./mysql_sessions.ts";
 import { openAccess } from "./open_access.ts";
 
 export const ADMIN_TOKEN = "the-admin-token";
 
 export interface RelayNode {
   readonly access: Access;
+  readonly relay: Relay;
   readonly server: RelayServer;
   readonly drain: Drain;
   readonly memory: ClientMemory;
@@ -32,6 +36,7 @@ export class RelayFleet extends ClientFleet {
   /** Decides whether bytes arrive. They are lost if it returns false. */
   passes = (_direction: "call" | "response", _bytes: Uint8Array): boolean => true;
   readonly #nodes = new Map<string, RelayNode>();
+  readonly #sessions = new Map<string, MysqlSessions>();
   readonly #relays: Relay[] = [];
 
   static override async start(sizes: Record<string, number>): Promise<RelayFleet> {
@@ -50,10 +55,44 @@ export class RelayFleet extends ClientFleet {
 
   /** Returns the node as a MySQL client has it after its login. */
   async logIn(cluster: string, id = "admin", password = ADMIN_TOKEN): Promise<NodeService> {
+    return this.node(cluster).access.nodeFor(await this.#principalOf(cluster, id, password));
+  }
+
+  /** Opens a MySQL connection to the cluster's leader. Only the other clusters verify the password. */
+  async mysql(cluster: string, id = "admin", password = ADMIN_TOKEN): Promise<MysqlSession> {
+    const { access } = this.node(cluster);
+    const principal = await this.#principalOf(cluster, id, password);
+    const sessions = this.#sessions.getOrInsertComputed(
+      cluster,
+      () => new MysqlSessions(this.fleet.cluster(cluster)),
+    );
+    return sessions.connect(sessions.cluster.leaderId, {
+      principal,
+      node: access.nodeFor(principal),
+      fleet: access.fleetFor(principal),
+      accounts: new Accounts(access, principal, id),
+      compatibility: access.compatibility,
+    });
+  }
+
+  /** Makes a cluster unreachable, and closes all links. */
+  cut(cluster: string): void {
+    this.unreachable.add(cluster);
+    for (const link of this.links) link.close();
+  }
+
+  /** Makes one cluster's leader find that another cluster runs release 0.8. */
+  treatAsOlder(from: string, older: string): void {
+    const { clusters } = this.node(from).relay;
+    const call = clusters.call.bind(clusters);
+    clusters.call = (name, ...rest) =>
+      name === older ? Promise.reject(new OlderCluster()) : call(name, ...rest);
+  }
+
+  async #principalOf(cluster: string, id: string, password: string): Promise<Principal> {
     const { access } = this.node(cluster);
     const { principal } = (await this.fleet.finish(access.secretsOf(id)))!;
-    const credential: Credential = { kind: "password", id, hash: sha256(password).toHex() };
-    return access.nodeFor(access.relayed(principal, "mysql", credential));
+    return access.relayed(principal, "mysql", { kind: "password", id, hash: sha256(password).toHex() });
   }
 
   #open(node: NodeService): Access {
@@ -65,7 +104,7 @@ export class RelayFleet extends ClientFleet {
     access.useRelay(relay);
     (node as Node).member.group.fleet!.locator.probes = relay.clusters;
     this.#relays.push(relay);
-    this.#nodes.set(`${node.clusterId} ${node.nodeId}`, { ...deps, server: new RelayServer(deps) });
+    this.#nodes.set(`${node.clusterId} ${node.nodeId}`, { ...deps, relay, server: new RelayServer(deps) });
     return access;
   }
 

@@ -85,7 +85,7 @@ Deno.test("a client follows its database through three clusters, and only its ow
     await admin.commit(transaction);
     equal(await admin.count(), 2 * at + 2);
   }
-  deepStrictEqual(fixture.dialed, [...fleet.urlsOf("b"), ...fleet.urlsOf("c")]);
+  deepStrictEqual([..."abc"].map((name) => fixture.node(name).relay.callCount > 0), [true, false, false]);
   const moved = { code: "database_moved" };
   await rejects(fleet.finish(admin.node.dropDatabase("shop", 10_000)), moved);
   await rejects(new Caller(fixture, fixture.node("a").access.nodeFor(ADMIN)).count(), moved);

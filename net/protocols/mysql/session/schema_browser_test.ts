@@ -28,7 +28,7 @@ Deno.test("a listing skips a dropped database, but fails rather than omit an una
   }
 });
 
-Deno.test("in a fleet, a listing warns that it is partial, and fails if a named database cannot be located", async () => {
+Deno.test("if a fleet cannot be listed, a listing warns, and fails if a named database cannot be located", async () => {
   await using sessions = await MysqlSessions.start();
   const a = sessions.connect();
   await a.expect("SHOW DATABASES", "main", 0);
@@ -39,7 +39,6 @@ Deno.test("in a fleet, a listing warns that it is partial, and fails if a named 
   for (
     const sql of [
       TABLES,
-      `${TABLES} WHERE TABLE_SCHEMA IN ('main', 'away')`,
       "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA",
     ]
   ) await a.expect(sql, "main", 1);
@@ -85,4 +84,23 @@ Deno.test("a listing reads a limited number of databases, and never hides a fail
   sessions.faults.listDatabases = () =>
     Promise.resolve([main, ...Array(LIMITS.mysqlSchemaDatabasesMax).fill(shop)]);
   await a.expect(columns, "main");
+});
+
+Deno.test("a query fails rather than read only some of a large fleet's schemas", async () => {
+  await using sessions = await MysqlSessions.start();
+  await sessions.createDatabase("shop");
+  const view = { cluster: "west", clusters: [{ name: "west" }, { name: "east" }] } as unknown as FleetView;
+  sessions.faults.fleetView = () => Promise.resolve(view);
+  sessions.faults.hasFleetStore = () => true;
+  const names = [
+    "main",
+    "shop",
+    ...Array.from({ length: 2 * LIMITS.mysqlSchemaDatabasesMax }, (_, at) => `t${at}`),
+  ];
+  const a = sessions.connect(1, { fleet: { listDatabases: () => Promise.resolve(names) } as never });
+  await a.expect(TABLES, 1104);
+  await a.expect("SELECT COUNT(*) FROM information_schema.SCHEMATA", String(names.length));
+  sessions.faults.listDatabases = () => Promise.resolve(names.map((name) => ({ name }) as never));
+  await a.expect(TABLES, "main", 1);
+  await a.expect(`${TABLES} WHERE TABLE_SCHEMA IN ('main', 'shop')`, "main|shop", 0);
 });

@@ -253,3 +253,20 @@ Deno.test("a transaction that has written reads the latest rows, whatever is loc
   await client.run("USE shop", WRITE, SNAPSHOT, WRITE);
   await client.expect(READ, "12", 0);
 });
+
+Deno.test("v12/fleet_read_lock.sql: a stored read lock has an index for each other cluster", async () => {
+  await using sessions = await withShop();
+  const golden = Deno.readTextFileSync(
+    new URL("../../../../tests/formats/v12/fleet_read_lock.sql", import.meta.url),
+  );
+  for (const sql of golden.trim().split("\n")) await sessions.cluster.execute(sql, SETTINGS_DATABASE);
+  sessions.faults.hasFleetStore = () => true;
+  sessions.faults.changeIndex = (name) => name === "shop" ? 0 : 1;
+  sessions.faults.locate = () => Promise.resolve({ state: "away" } as Location);
+  for (const [owner, outcome] of [["b", 1020], ["c", "10"]] as const) {
+    await sessions.connect(1, { fleet: { clusterOf: () => owner } as never }).expect(
+      `${SNAPSHOT}; ${READ}`,
+      outcome,
+    );
+  }
+});

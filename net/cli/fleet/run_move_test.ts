@@ -1,0 +1,84 @@
+import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { capturedContext, CapturedOutput } from "../../../tests/support/captured_context.ts";
+import { ClientFleet } from "../../../tests/support/client_fleet.ts";
+import { runCommandLine } from "../command_line.ts";
+import { type MoveOptions, runMove } from "./run_move.ts";
+
+const DRAIN = { fromCluster: "a", to: "b,c" };
+
+async function start() {
+  const fixture = await ClientFleet.start({ a: 1, b: 1, c: 1 });
+  const { fleet } = fixture;
+  const client = fixture.client("a");
+  for (const name of ["t1", "t2", "t3"]) await fleet.execute("a", name, "CREATE TABLE t (n)");
+  const move = async (given: Partial<MoveOptions>, code = 0): Promise<string> => {
+    const output = new CapturedOutput();
+    const options = { patterns: ["t*"], to: undefined, concurrency: 4, dryRun: false, json: false, ...given };
+    equal(
+      await fleet.finish(runMove(options, { client, output, signal: new AbortController().signal })),
+      code,
+      output.err,
+    );
+    return output.err + output.out;
+  };
+  const owners = async (): Promise<string> =>
+    (await fleet.finish(client.databases({ prefix: "t" }))).map(({ cluster }) => cluster).join("");
+  return { fixture, fleet, client, move, owners, [Symbol.asyncDispose]: () => fleet.close() };
+}
+
+Deno.test("a drain checks every target first, catches a new database, and names what stays", async () => {
+  await using setup = await start();
+  const { fixture, fleet, client, move, owners } = setup;
+  const { index } = await fleet.execute("a", "other", "CREATE TABLE t (n)");
+  await fleet.finish(
+    fleet.service("a").rollback("other", { target: { index }, keepAs: "saved", timeoutMs: 5_000 }),
+  );
+  await fleet.finish(client.database("t2").consumers.create("search"));
+  match(
+    await move({ ...DRAIN, dryRun: true }),
+    /t2: would move from a to c, .* reset its consumers: search\n/,
+  );
+  await rejects(move({ ...DRAIN, fromCluster: "x" }), /Cannot move from x: the fleet has no such member/);
+  await fleet.finish(fixture.client("c").setCompatibility("*", { mysqlDialect: "sqlite" }));
+  match(await move(DRAIN, 1), /t2: cannot move[^]*Nothing was moved/);
+  await fleet.finish(fixture.client("c").setCompatibility("*", { mysqlDialect: null }));
+  equal(await owners(), "aaa");
+
+  let signUp: Promise<unknown> | undefined;
+  fixture.intercept = async (_url, { body }, send) => {
+    if (String(body).includes('"seal"')) await (signUp ??= client.createDatabase("t4"));
+    return await send();
+  };
+  match(
+    await move(DRAIN),
+    /saved: saved; drop them before[^]*do not match: other\n[^]*4 moved. Old copies dropped: 4/,
+  );
+  equal(await owners(), "bcbc");
+  match(await move({ fromCluster: "a", to: "b" }), /Databases: none/);
+});
+
+Deno.test("a balance stays within the named clusters, and a second one moves nothing", async () => {
+  await using setup = await start();
+  const { fleet, move, owners } = setup;
+  await fleet.execute("a", "t3", "INSERT INTO t VALUES (zeroblob(100000))");
+  match(await move({ balance: true, to: "b,c" }), /Databases: none/);
+  match(await move({ balance: true, dryRun: true }), /will still differ/);
+  await move({ balance: true, balanceBy: "count" });
+  equal(await owners(), "bca");
+  match(await move({ balance: true, balanceBy: "count" }), /Databases: 3 already there/);
+});
+
+Deno.test("walraft move rejects contradictory options", async () => {
+  const cases = [
+    ["--from-cluster a", /Specify the target/],
+    ["--from-cluster a --balance", /either --balance or --from-cluster/],
+    ["--from-cluster a --to b,a", /to itself/],
+    ["--balance --to b,b", /at least two clusters/],
+    ["--to b,", /a cluster name is empty/],
+  ] as const;
+  for (const [words, message] of cases) {
+    const context = capturedContext();
+    deepStrictEqual(await runCommandLine(["move", "*", ...words.split(" ")], context), 2);
+    match(context.output.err, message);
+  }
+});

@@ -1,0 +1,111 @@
+import { deepStrictEqual, match } from "node:assert/strict";
+import { inRange, type NameRange } from "../../../core/base/names/name_range.ts";
+import { RelayFleet } from "../../../tests/support/relay_fleet.ts";
+import { ADMIN } from "../../common/principal.ts";
+import { listFleetNames } from "./fleet_catalog.ts";
+
+const LIST = "SHOW DATABASES LIKE 'in%'";
+const SCHEMATA = "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA";
+const TABLES = "SELECT TABLE_SCHEMA FROM information_schema.TABLES WHERE TABLE_NAME = 't'";
+
+/** Each cluster has one database, such as `in_a`. */
+async function start(): Promise<RelayFleet> {
+  const fixture = await RelayFleet.start({ a: 1, b: 1, c: 1 });
+  for (const name of "abc") await fixture.fleet.execute(name, `in_${name}`, "CREATE TABLE t (n)");
+  return fixture;
+}
+
+Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs only its owner", async () => {
+  await using fixture = await start();
+  const a = await fixture.mysql("a");
+  const listings = [
+    LIST,
+    SCHEMATA,
+    TABLES,
+    `${TABLES} AND TABLE_SCHEMA LIKE 'in__'`,
+    `${SCHEMATA} WHERE SCHEMA_NAME = 'in_a' OR SCHEMA_NAME > 'in_a'`,
+    `${SCHEMATA} WHERE NOT SCHEMA_NAME = 'x'`,
+    `${SCHEMATA} WHERE (1 AND SCHEMA_NAME = 'x') IS FALSE`,
+    `${SCHEMATA} WHERE SCHEMA_NAME IN ('x', SCHEMA_NAME)`,
+  ];
+  for (const sql of listings) await a.expect(sql, "in_a|in_b|in_c", 0);
+  fixture.cut("c");
+  for (const sql of listings) await a.expect(sql, 1205);
+  match(a.message, /Cannot list the databases of cluster c/);
+  const named = [
+    "SHOW DATABASES LIKE 'in\\_b'",
+    "SHOW DATABASES WHERE `Database` = 'in_b'",
+    `${SCHEMATA} s WHERE s.SCHEMA_NAME IN ('in_b', 'none', 'no name') ORDER BY 1`,
+    `${TABLES} AND TABLE_SCHEMA = 'in_b'`,
+    `${TABLES} AND TABLE_SCHEMA LIKE 'in_b'`,
+  ];
+  for (const sql of named) await a.expect(sql, "in_b", 0);
+  await a.run("SHOW CREATE DATABASE in_b", "SHOW TABLES FROM in_b", "SHOW VARIABLES");
+  await a.expect(`${TABLES} AND TABLE_SCHEMA = 'in_c'`, 1152);
+  fixture.unreachable.clear();
+  await fixture.fleet.finish(fixture.fleet.steps("c")("restoring", { isRestoring: true }));
+  await a.expect(LIST, 1205);
+  fixture.treatAsOlder("a", "c");
+  await a.expect(LIST, "in_a", 1);
+});
+
+Deno.test("a MySQL listing has the databases that both clusters grant", async () => {
+  await using fixture = await start();
+  const { fleet } = fixture;
+  await (await fixture.mysql("a")).run(
+    "GRANT SELECT ON `in%`.* TO wide IDENTIFIED BY 'pw'",
+    "GRANT SELECT ON `%a`.* TO near IDENTIFIED BY 'pw'",
+    "GRANT SELECT ON in_b.* TO exact IDENTIFIED BY 'pw'",
+  );
+  await fleet.execute("b", "_walraft", "UPDATE tokens SET grants = '[]' WHERE id = 'wide@%'");
+  await fleet.execute("b", "_walraft", "UPDATE tokens SET role = 'admin' WHERE id = 'near@%'");
+  const expect = async (user: string, outcome: string | number): Promise<void> => {
+    const session = await fixture.mysql("a", `${user}@%`, "pw");
+    await session.expect(`USE ${user === "exact" ? "in_b" : "in_a"}; SHOW DATABASES`, outcome);
+  };
+  await expect("wide", "in_a|in_c");
+  await fleet.execute("c", "_walraft", "DELETE FROM tokens");
+  await expect("wide", 1205);
+  await expect("near", "in_a");
+  fixture.cut("c");
+  await expect("exact", "in_b");
+});
+
+Deno.test("a MySQL listing finds a database that moves meanwhile, and fails on a name with two owners", async () => {
+  await using fixture = await start();
+  const { fleet } = fixture;
+  const a = await fixture.mysql("a");
+  const { clusters } = fixture.node("a").relay;
+  const call = clusters.call.bind(clusters);
+  // Cluster b responds after the move, so the database is first in no list, and then in two.
+  for (const [from, to] of ["bc", "cb"]) {
+    const moved = Promise.withResolvers<void>();
+    clusters.call = (name, ...rest) =>
+      name === "b" ? moved.promise.then(() => call(name, ...rest)) : call(name, ...rest);
+    const listing = a.send(LIST);
+    await fleet.advance(100);
+    await fleet.move("in_b", from!, to!);
+    moved.resolve();
+    deepStrictEqual(await fleet.finish(listing), "in_a|in_b|in_c");
+  }
+  await fleet.finish(fleet.service("b").dropDatabase("in_b", 1_000));
+  await a.expect(LIST, "in_a|in_c");
+  fleet.store.objects.delete("claims/in_a");
+  await fleet.execute("c", "in_a", "CREATE TABLE t (n)");
+  await a.expect(LIST, 1105);
+  match(a.message, /Clusters a and c each have their own database in_a/);
+});
+
+Deno.test("a listing reads several pages, and looks up no dropped database", async () => {
+  const all = Array.from(
+    { length: 36_000 },
+    (_, at) => ({ name: `t${100_000 + at}`, epoch: 1, vacant: at % 3 > 0 }),
+  );
+  const databases = all.filter(({ vacant }) => !vacant);
+  const node = {
+    fleetView: () => ({ cluster: "a", clusters: [{ name: "a" }] }),
+    listDatabases: (_: string, range: NameRange) => inRange(databases, range),
+    describeMoved: (range: NameRange) => inRange(all, range),
+  };
+  deepStrictEqual(await listFleetNames({ node, client: ADMIN } as never), databases.map(({ name }) => name));
+});

@@ -11,7 +11,7 @@ import { ProcessFleet, QUICK_ELECTION } from "./process_fleet.ts";
 const TOKEN = "admin-secret-0123456789";
 const TENANT_COUNT = sized(9, 300);
 /** The pause between sign-ups, which keeps their number small. */
-const SIGN_UP_MS = 500;
+const SIGN_UP_MS = sized(2_000, 500);
 const LACKS_MYSQLDUMP = await isMissing("mysqldump", {
   command: "apt-get install mariadb-client",
   version: /MariaDB/,

@@ -40,6 +40,9 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
     `${TABLES} AND TABLE_SCHEMA LIKE 'in_b'`,
   ];
   for (const sql of named) await a.expect(sql, "in_b", 0);
+  await fixture.fleet.execute("b", "mysql", "CREATE TABLE own (n)");
+  await a.expect("SHOW TABLES FROM mysql", "own");
+  match(String(await a.query("SHOW CREATE DATABASE mysql")), /CREATE DATABASE `mysql`/);
   await a.run("SHOW CREATE DATABASE in_b", "SHOW TABLES FROM in_b", "SHOW VARIABLES");
   await a.expect(`${TABLES} AND TABLE_SCHEMA = 'in_c'`, 1152);
   fixture.unreachable.clear();

@@ -9,7 +9,7 @@ import { MysqlFailure } from "../failure.ts";
 import { comparedSchemas, schemasOf, schemataOf } from "../sql/schema_condition.ts";
 import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Warning } from "../values/assignment.ts";
-import { DATABASE_DEFAULT } from "./default_database.ts";
+import { DATABASE_DEFAULT, NO_DATABASE } from "./default_database.ts";
 
 export interface CatalogDeps {
   readonly node: Databases & Pick<Fleet, "fleetView" | "hasFleetStore">;
@@ -58,11 +58,17 @@ export async function catalogFor(
   /** Returns false if there are too many names. */
   const lookUp = async (names: readonly string[], exists = isVisible): Promise<boolean> => {
     const unknown = [...new Set(names)].filter((name) =>
-      !known.has(name) && !asked.has(name) && !isSystemSchema(name)
+      !known.has(name) && !asked.has(name) && name !== NO_DATABASE
     );
     if (unknown.length > NAMED_MAX) return false;
     for (const name of unknown) asked.add(name);
-    await Promise.all(unknown.map(async (name) => await exists(node, name) && known.add(name)));
+    await Promise.all(unknown.map(async (name) => {
+      // A real database can have a system schema's name, but the schema must not depend on the fleet.
+      const isFound = await exists(node, name).catch((error) =>
+        !isSystemSchema(name) && Promise.reject(error)
+      );
+      if (isFound) known.add(name);
+    }));
     return true;
   };
   const schemata = schemataOf(text, parameters);

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import type { MaybePromise } from "../base/async/maybe_promise.ts";
 import type { PageNumber } from "../base/ids.ts";
 import type { DiskFile, TemporaryDisk } from "../base/ports.ts";
@@ -62,7 +63,13 @@ export class DatabaseFile {
     return undefined;
   }
 
-  /** Discards the local pages. The cluster must have the same content. */
+  hasLocalPage(page: PageNumber, bytes: Uint8Array): boolean {
+    const stored = new Uint8Array(bytes.length);
+    this.#readPage(page, stored);
+    return Buffer.compare(stored, bytes) === 0;
+  }
+
+  /** Discards the local pages. The cluster must have the same content, except in free pages. */
   settle(): void {
     this.#local?.close();
     this.#local = undefined;
@@ -70,8 +77,12 @@ export class DatabaseFile {
     this.#baseCount = this.#remote.pageCount;
   }
 
-  /** Makes the cluster's database equal to this file, which must be consistent. */
-  async commit(): Promise<void> {
+  /**
+   * Makes the cluster's database equal to this file, which must be consistent.
+   * @param isUndone whether SQLite has rolled back a rejected commit. Sending the changed free pages could be
+   * rejected too, and SQLite cannot read until the rollback succeeds.
+   */
+  async commit(isUndone: boolean): Promise<void> {
     // The first transaction of a new database was rolled back.
     if (this.#size === 0) return this.settle();
     const header = await this.read(0, HEADER_BYTES);
@@ -79,7 +90,8 @@ export class DatabaseFile {
     const pageCount = pageCountOf(header, Math.floor(this.#size / pageSize));
     const pageNumbers = await this.#changedPages(pageCount);
     const read = (index: number, into: Uint8Array): void => this.#readPage(pageNumbers[index]!, into);
-    if (pageNumbers.length > 0) await this.#remote.commit({ pageSize, pageCount, pageNumbers, read });
+    const hasChanged = isUndone ? pageNumbers[0] === 1 : pageNumbers.length > 0;
+    if (hasChanged) await this.#remote.commit({ pageSize, pageCount, pageNumbers, read });
     this.settle();
   }
 
@@ -99,7 +111,7 @@ export class DatabaseFile {
     return pageSize;
   }
 
-  /** A rollback also ends in a commit point. It has restored its pages, which are therefore left out. */
+  /** A rollback also ends in a commit point. It has restored all but its free pages, which are harmless to send. */
   async #changedPages(pageCount: number): Promise<PageNumber[]> {
     const changed: PageNumber[] = [];
     const bytes = new Uint8Array(this.#remote.pageSize);

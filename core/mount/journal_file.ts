@@ -20,7 +20,8 @@ export class JournalFile extends SideFile {
   readonly #database: DatabaseFile;
   readonly #isExclusive: () => boolean;
   #isActive = false;
-  #hasChanges = false;
+  /** After a rejected commit, changes to the database without new journal records can only be its rollback. */
+  #changes: "none" | "made" | "rejected" | "undone" = "none";
   #isClosed = false;
 
   /** @param isExclusive whether a connection holds the database's exclusive lock */
@@ -37,7 +38,8 @@ export class JournalFile extends SideFile {
 
   /** Call before each change to the database file. */
   noteChange(): void {
-    this.#hasChanges = true;
+    if (this.#changes === "none") this.#changes = "made";
+    if (this.#changes === "rejected") this.#changes = "undone";
     this.#isClosed = false;
   }
 
@@ -50,6 +52,7 @@ export class JournalFile extends SideFile {
       return andThen(this.#end(), () => super.write(at, copy));
     }
     super.write(at, bytes);
+    if (this.#changes !== "none") this.#changes = "made";
     this.#isActive ||= at === 0;
   }
 
@@ -63,15 +66,23 @@ export class JournalFile extends SideFile {
 
   removing(): MaybePromise<void> {
     // SQLite closes a journal before deleting it. Another program's `rm` must not commit half a transaction.
-    if (this.#hasChanges && !this.#isClosed) throw unfinished();
+    if (this.#changes !== "none" && !this.#isClosed) throw unfinished();
     return this.#end();
   }
 
   #end(): MaybePromise<void> {
-    if (this.#hasChanges && !this.#isExclusive()) throw unfinished();
-    return andThen(this.#hasChanges ? this.#database.commit() : undefined, () => {
-      this.#hasChanges = false;
+    if (this.#changes !== "none" && !this.#isExclusive()) throw unfinished();
+    return andThen(this.#finishChanges(), () => {
+      this.#changes = "none";
       this.#isActive = false;
+    });
+  }
+
+  #finishChanges(): MaybePromise<void> {
+    if (this.#changes === "none") return;
+    return this.#database.commit(this.#changes === "undone").catch((error) => {
+      this.#changes = "rejected";
+      throw error;
     });
   }
 }

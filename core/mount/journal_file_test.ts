@@ -85,3 +85,18 @@ Deno.test("JournalFile: nothing but SQLite's own commit point commits", async ()
   database.truncate(database.size);
   deepStrictEqual(cluster.file, pager.committed);
 });
+
+Deno.test("JournalFile: only the rollback of a rejected commit is discarded", async () => {
+  for (const isNewTransaction of [false, true]) {
+    const cluster = new MemoryMounts();
+    const pager = await cluster.connect("delete");
+    const journal = pager.side("journal");
+    await pager.begin(after(pager, "DELETE FROM t"));
+    cluster.fail("commit", "disk_full");
+    await rejects(async () => await journal.truncate(0));
+    if (isNewTransaction) await journal.write(512, PAGE);
+    await pager.database.write(0, pager.committed.subarray(0, PAGE_BYTES));
+    await journal.truncate(0);
+    strictEqual(cluster.version, isNewTransaction ? 2 : 1);
+  }
+});

@@ -60,15 +60,7 @@ export class MountedDatabase implements MountedFile {
   write(at: number, bytes: Uint8Array): MaybePromise<void> {
     const { journal, wal } = this.#sides;
     this.#requireLock();
-    if (wal?.hasCommits) {
-      // Anything but a checkpoint would never reach the cluster.
-      if (journal?.isActive || at === 0 && !isWalHeader(bytes)) {
-        throw new NotPermitted(
-          "its WAL still exists; run PRAGMA wal_checkpoint(TRUNCATE) before leaving WAL mode",
-        );
-      }
-      return andThen(this.#file.write(at, bytes), () => wal.noteCopied(at, bytes.length));
-    }
+    if (wal?.hasCommits) return this.#checkpoint(wal, at, bytes);
     if (!journal?.isActive) {
       throw new NotPermitted(
         "journal_mode MEMORY and OFF have no commit point that can wait for the cluster; " +
@@ -84,6 +76,20 @@ export class MountedDatabase implements MountedFile {
     this.#requireLock();
     if (size === 0 && this.remote.pageCount > 0) throw notLocked();
     this.#file.truncate(size);
+  }
+
+  /** While the WAL has commits, any write but a checkpoint's would never reach the cluster. */
+  #checkpoint(wal: WalFile, at: number, bytes: Uint8Array): MaybePromise<void> {
+    const leavesWalMode = at === 0 && !isWalHeader(bytes);
+    const kept = leavesWalMode ? bytes.slice() : bytes;
+    return andThen(!leavesWalMode || this.remote.hasPage(1, kept), (isCommitted) => {
+      if (!isCommitted || this.#sides.journal?.isActive) {
+        throw new NotPermitted(
+          "its WAL still exists; run PRAGMA wal_checkpoint(TRUNCATE) before leaving WAL mode",
+        );
+      }
+      return andThen(this.#file.write(at, kept), () => wal.noteCopied(at, kept.length));
+    });
   }
 
   get #isExclusive(): boolean {

@@ -37,6 +37,8 @@ export class RemoteDatabase {
   #cache: PageCache;
   /** Fetches and commits take turns, so that every fetched page belongs to a known version. */
   #turn: Promise<unknown> = Promise.resolve();
+  /** Whether the latest attempt to commit reached its last part. */
+  #hasSentAll = false;
 
   static async open(lease: Lease, name: string, cacheBytes: number): Promise<RemoteDatabase> {
     return new RemoteDatabase(lease, name, await fence(lease, name), cacheBytes);
@@ -97,6 +99,7 @@ export class RemoteDatabase {
       const deadlineMs = clock.nowMs() + PATIENCE_MS;
       for (let attempt = 1;; attempt++) {
         this.lease.check();
+        this.#hasSentAll = false;
         try {
           return await this.#send(transaction, attempt);
         } catch (error) {
@@ -135,6 +138,7 @@ export class RemoteDatabase {
   async #send(transaction: PageTransaction, attempt: number): Promise<void> {
     for (let number = 0;; number++) {
       const part = this.#part(transaction, number);
+      this.#hasSentAll = part.isLast;
       const timeoutMs = number === 0 ? timeoutOf(attempt) : PART_TIMEOUT_MS;
       const version = await this.lease.ports.cluster.commitMount(part, timeoutMs);
       if (part.isLast) {
@@ -183,6 +187,15 @@ export class RemoteDatabase {
     }
     this.#state = { ...this.#state, fence: state.fence };
     if (state.version === this.#state.version) return false;
+    if (
+      !this.#hasSentAll || state.version < this.#state.version || state.pageCount !== transaction.pageCount
+    ) {
+      throw this.lease.end(
+        new Error(
+          `Another writer changed ${this.name}, so the mount stops; check that no node was downgraded or restored`,
+        ),
+      );
+    }
     this.#advance(transaction, state.version);
     return true;
   }

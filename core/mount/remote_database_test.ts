@@ -70,3 +70,13 @@ Deno.test("RemoteDatabase: fetches one page for a point read, and reads ahead in
   await rejects(other.remote.fetch(1));
   throws(() => other.remote.lease.check(), { code: "mount_lost" });
 });
+
+Deno.test("RemoteDatabase: never takes another writer's change for its own commit", async () => {
+  for (const [sent, stored, version] of [[2_000, 2_000, 1], [1, 2, 1], [1, 1, -1]] as const) {
+    const cluster = new MemoryMounts();
+    const { remote } = await cluster.open();
+    Object.assign(cluster, { version, file: new Uint8Array(stored * PAGE_BYTES) });
+    cluster.fail("commit", "transaction_conflict");
+    await rejects(remote.commit(filled(sent, 1)), /Another writer changed app/);
+  }
+});

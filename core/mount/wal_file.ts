@@ -30,6 +30,7 @@ export class WalFile extends SideFile {
   #pending: PageNumber[] = [];
   /** The pages that a checkpoint must still copy. */
   readonly #uncopied = new PageSet();
+  #newest: PageTransaction | undefined;
   #isCommitting = false;
   #isRemoved = false;
 
@@ -48,7 +49,9 @@ export class WalFile extends SideFile {
   noteCopied(at: number, length: number): void {
     const { pageSize } = this.#remote;
     for (let page = Math.floor(at / pageSize) + 1; page * pageSize <= at + length; page++) {
-      this.#uncopied.delete(page);
+      // If SQLite failed after the newest commit point, it copies older versions of that transaction's pages.
+      const newest = this.#newest && pageIn(this.#newest, page);
+      if (newest === undefined || this.#database.hasLocalPage(page, newest)) this.#uncopied.delete(page);
     }
   }
 
@@ -109,6 +112,7 @@ export class WalFile extends SideFile {
     if (this.hasCommits) this.#database.settle();
     this.#committed = 0;
     this.#sealed = 0;
+    this.#newest = undefined;
     this.#pending = [];
   }
 
@@ -129,7 +133,10 @@ export class WalFile extends SideFile {
     try {
       await this.#database.keep(lastPage);
       for (let page = pageCount + 1; page <= countBefore; page++) await this.#database.keep(page);
-      if (!this.#isPadding(transaction)) await this.#remote.commit(transaction);
+      if (!this.#isPadding(transaction, lastPage)) {
+        await this.#remote.commit(transaction);
+        this.#newest = transaction;
+      }
     } catch (error) {
       // Recovery must not find this commit frame.
       this.storage.writeAt(new Uint8Array(FRAME_HEADER_BYTES), this.#startOf(last));
@@ -163,12 +170,10 @@ export class WalFile extends SideFile {
   }
 
   /** SQLite may repeat a commit frame to fill a sector. That must not fail, because the transaction has committed. */
-  #isPadding({ pageNumbers, pageCount, read }: PageTransaction): boolean {
-    const stored = pageNumbers.length === 1 ? this.#remote.cached(pageNumbers[0]!) : undefined;
-    if (stored === undefined || pageCount !== this.#remote.pageCount) return false;
-    const page = new Uint8Array(stored.length);
-    read(0, page);
-    return Buffer.compare(page, stored) === 0;
+  #isPadding(transaction: PageTransaction, page: PageNumber): boolean {
+    if (transaction.pageNumbers.length > 1 || transaction.pageCount !== this.#newest?.pageCount) return false;
+    const previous = pageIn(this.#newest, page);
+    return previous !== undefined && Buffer.compare(previous, pageIn(transaction, page)!) === 0;
   }
 
   /** Gives every committed frame its salt and checksum. */
@@ -194,6 +199,20 @@ export class WalFile extends SideFile {
       ),
     );
   }
+}
+
+function pageIn({ pageNumbers, pageSize, read }: PageTransaction, page: PageNumber): Uint8Array | undefined {
+  let low = 0;
+  let high = pageNumbers.length;
+  while (low < high) {
+    const middle = low + high >>> 1;
+    if (pageNumbers[middle]! < page) low = middle + 1;
+    else high = middle;
+  }
+  if (pageNumbers[low] !== page) return undefined;
+  const bytes = new Uint8Array(pageSize);
+  read(low, bytes);
+  return bytes;
 }
 
 function notSqlite(): NotPermitted {

@@ -111,7 +111,7 @@ Deno.test("MountedDatabase: next to a WAL, only a checkpoint may write", async (
   lock(pager.side("shm"), 121, "write");
   await pager.checkpoint();
   throws(() => database.remove("shm"), /a connection is using it/);
-  throws(() => database.write(0, pageOf(1)), /before leaving WAL mode/);
+  await rejects(async () => await database.write(0, pageOf(1)), /before leaving WAL mode/);
   await pager.side("journal").write(0, JOURNAL_HEADER);
   throws(() => database.write(PAGE_BYTES, pageOf(1)), /before leaving WAL mode/);
 });
@@ -129,4 +129,14 @@ Deno.test("WalIndexFile: forces a recovery only if a writer dies after its commi
   strictEqual(stored.length, 0);
   await index.closing!(() => true);
   deepStrictEqual([...stored, await index.read(0, 48)], [new Uint8Array(48), new Uint8Array(48)]);
+});
+
+Deno.test("WalFile: a checkpoint that misses the newest commit does not permit a restart", async () => {
+  const { cluster, pager, wal, pageCount } = await withEmptyWal();
+  for (const frame of [0, 1]) await pager.writeFrame(frame, 5, pageCount, pageOf(frame));
+  await pager.database.write(4 * PAGE_BYTES, pageOf(0));
+  throws(() => wal.truncate(0), /no checkpoint has copied/);
+  cluster.disk.failsWrite = () => true;
+  await pager.side("shm").write(4_095, new Uint8Array(1));
+  strictEqual(pager.side("shm").size, 4_096, "a full disk does not make SQLite miss a commit");
 });

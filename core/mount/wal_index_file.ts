@@ -26,6 +26,12 @@ export class WalIndexFile extends SideFile {
     return this.locks.writerAt(CHECKPOINT_LOCK) !== undefined;
   }
 
+  /** SQLite extends the index after a commit point, by writing single zeros. That must work on a full disk. */
+  override write(at: number, bytes: Uint8Array): MaybePromise<void> {
+    const isExtension = at >= this.size && bytes.length === 1 && bytes[0] === 0;
+    return isExtension ? this.truncate(at + 1) : super.write(at, bytes);
+  }
+
   /** Call when the cluster has accepted a commit. */
   noteCommit(): void {
     this.#writer = this.locks.writerAt(WRITE_LOCK);

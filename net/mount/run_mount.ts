@@ -29,6 +29,8 @@ const HOLDER_PATH_LENGTH_MAX = 180;
 interface PlannedFile extends ReplicatedFile {
   readonly placeholder: Placeholder;
   readonly pendingImport: LocalImport | undefined;
+  /** Set if `--import` found nothing here, although another machine has created the database. */
+  expectsData: boolean;
 }
 
 /** Runs a mount until it ends, and returns the exit code. */
@@ -66,17 +68,21 @@ async function plan(
   const placeholder = new Placeholder(`${directory}/${file.name}`, file.database);
   const local = placeholder.inspect();
   if (local?.size === 0) removeEmptyFile(placeholder.path);
-  if (!local?.size) return { ...file, placeholder, pendingImport: undefined };
+  if (!local?.size) {
+    const expectsData = imports && !placeholder.hasRecord &&
+      await context.pageCountOf(file.database) !== undefined;
+    return { ...file, placeholder, pendingImport: undefined, expectsData };
+  }
   if (!imports) throw localDatabaseError(placeholder.path);
   const pendingImport = new LocalImport(placeholder, local);
   pendingImport.prepare((await context.pageCountOf(file.database) ?? 0) > 0);
-  return { ...file, placeholder, pendingImport };
+  return { ...file, placeholder, pendingImport, expectsData: false };
 }
 
 async function waitForLease(
   directory: string,
   files: readonly PlannedFile[],
-  { timeoutMs }: MountOptions,
+  { timeoutMs, imports }: MountOptions,
   context: MountContext,
 ): Promise<Lease | undefined> {
   const { cluster, signal, report } = context;
@@ -96,7 +102,7 @@ async function waitForLease(
     const isStandby = code === "database_mounted";
     if (isStandby === wasStandby) return;
     wasStandby = isStandby;
-    if (isStandby) await protectStandby(files, context);
+    if (isStandby) await protectStandby(files, imports, context);
     report(`Waiting ${isStandby ? "as a standby" : "for the cluster"}: ${message}`);
   };
   try {
@@ -121,10 +127,17 @@ function holderName(directory: string): string {
 }
 
 /** A standby's directory needs its placeholders too, although it may not mount for months. */
-async function protectStandby(files: readonly PlannedFile[], context: MountContext): Promise<void> {
-  for (const { database, placeholder, pendingImport } of files) {
-    if (pendingImport !== undefined || placeholder.hasRecord) continue;
-    if (await context.pageCountOf(database) === undefined) placeholder.create();
+async function protectStandby(
+  files: readonly PlannedFile[],
+  imports: boolean,
+  context: MountContext,
+): Promise<void> {
+  for (const file of files) {
+    const { placeholder } = file;
+    if (file.pendingImport !== undefined || placeholder.hasRecord) continue;
+    const pageCount = await context.pageCountOf(file.database);
+    file.expectsData = imports && pageCount !== undefined;
+    if (pageCount === undefined || pageCount === 0 && imports) placeholder.create();
     else placeholder.record();
   }
 }
@@ -141,6 +154,12 @@ async function openReplica(
     report(`Importing ${placeholder.path} as ${file.database}`);
     await pendingImport.run(remote, signal);
     report(`Imported ${name}; the original is now ${pendingImport.keptPath}`);
+  }
+  if (file.expectsData && remote.pageCount === 0) {
+    throw new Error(
+      `Cannot mount ${placeholder.path}: there is no file to import, and ${file.database} is empty. ` +
+        "Finish the import on the machine that has the file, or omit --import to start with an empty database",
+    );
   }
   placeholder.record();
   const spillDirectory = placeholder.open();

@@ -83,10 +83,14 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     );
     strictEqual((await cluster.nodes[0]!.execute("INSERT INTO t VALUES (1)")).status, 200);
   },
-  async "an interrupted import finishes only if the file is unchanged"(cluster) {
+  async "an interrupted import starts no standby, and finishes only if the file is unchanged"(cluster) {
     const file = localFile(cluster, "again");
     await sqlite(file, "CREATE TABLE t (x); INSERT INTO t VALUES (1)");
     const original = Deno.readFileSync(file);
+    const rejected = new MountProcess(cluster, "again", { ...IMPORT, isFaulty: true });
+    rejected.fault = "reject";
+    strictEqual(await rejected.ended, 1);
+    match(await failureOf(cluster, "again", { ...IMPORT, directory: "standby" }), /Finish the import/);
     await using killed = new MountProcess(cluster, "again", { ...IMPORT, isFaulty: true });
     killed.fault = "hold";
     await eventually("the upload arrives", async () => await killed.stored("SELECT x FROM t") === "1");

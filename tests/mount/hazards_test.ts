@@ -116,6 +116,31 @@ const CASES: Record<string, (mount: MountProcess, journal: string) => Promise<vo
     }
     await mount.logged(/page size cannot change from 4096 to 1024/);
   },
+  async "delete: a rejected transaction that reused free pages leaves the database readable"(mount) {
+    await sqlite(mount.file, `${insertRows(50)}; DELETE FROM t`);
+    mount.fault = "reject";
+    await rejects(sqlite(mount.file, insertRows(50)), /I\/O error/);
+    await requireCount(mount, 0);
+  },
+  async "wal, delete: an application that copies its own file keeps its locks"(mount) {
+    await sqlite(
+      mount.file,
+      `PRAGMA locking_mode = exclusive; ${insertRows(1)}; SELECT length(readfile('${mount.file}')); ${
+        insertRows(1)
+      }; PRAGMA wal_checkpoint`,
+    );
+    await requireCount(mount, 2);
+  },
+  async "wal: a connection with a persistent WAL can change the journal mode"(mount) {
+    {
+      await using connection = new ShellConnection(mount.file);
+      await connection.run(".filectrl persist_wal 1");
+      await connection.run(
+        `${insertRows(1)}; PRAGMA journal_mode = delete; ${insertRows(1)}; PRAGMA wal_checkpoint`,
+      );
+    }
+    await requireCount(mount, 2);
+  },
   async "wal, delete: concurrent processes lose no increment"(mount) {
     await sqlite(mount.file, "INSERT INTO t VALUES (0, 0)");
     const work = `PRAGMA busy_timeout = 120000; PRAGMA wal_autocheckpoint = 7${

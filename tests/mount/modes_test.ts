@@ -24,7 +24,6 @@ async function checkCommits(mount: MountProcess, connection: Connection, hasComm
         await connection.run("ROLLBACK").catch(() => {});
       }
       strictEqual(await mount.stored(SUMMARY), `${count}|${sum}`, `in the cluster, after "${fault}"`);
-      mount.fault = "";
       // With exclusive locking, SQLite keeps trying to roll back, so even its reads fail.
       if (!hasCommitPoint) break;
       strictEqual(await connection.run(SUMMARY), `${count}|${sum}`, `on the mount, after "${fault}"`);

@@ -13,7 +13,7 @@ import { Op, type Request } from "../fuse/request.ts";
 import type { DirectoryEntry } from "../system/descriptor.ts";
 import { At, Errno, Open, type RawText } from "../system/libc.ts";
 import type { OpenFile } from "./inode.ts";
-import type { Link } from "./local_inode.ts";
+import { type Link, LocalInode } from "./local_inode.ts";
 import { LockRequests } from "./lock_requests.ts";
 import type { Namespace } from "./namespace.ts";
 
@@ -87,7 +87,14 @@ export class FileSystem {
         return this.#opened({ ...inode.open(Open.RDONLY), caching: Caching.fresh });
       case Op.flush: {
         const owner = request.lockOwner(16);
-        return this.#locks.close(inode, (lock) => lock.owner === owner);
+        const handle = request.u64(0);
+        // In POSIX, closing any descriptor drops a process's locks. SQLite would not notice, for example after its
+        // application has copied the file, so a replicated file keeps the locks of its other descriptors.
+        const dropsAll = inode instanceof LocalInode;
+        return this.#locks.close(
+          inode,
+          (lock) => lock.owner === owner && (dropsAll || lock.handle === handle),
+        );
       }
       case Op.release:
       case Op.releasedir: {

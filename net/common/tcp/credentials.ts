@@ -215,7 +215,7 @@ function openCredentials(options: TlsOptions, pems: PemStrings): Credentials {
   const pem = { cert, key: privateKey, ...(authority === undefined ? {} : { ca }) } as SecureContextOptions;
   return {
     pem,
-    context: createSecureContext(pem),
+    context: parse("certificate", () => createSecureContext(pem)),
     certificate,
     authority,
     expiresMs: expiryMs(certificate, cert!, ca!),

@@ -86,6 +86,7 @@ bucket's AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 
 Run the command again to add a host, or to change options for the hosts that you name. A new node starts from the
 first node's options. Secrets are never replaced.`,
+  endsWithReader: true,
   read: (_given, reader) => readInitOptions(reader),
   run: async (options, context) => await (await import("./run_init.ts")).runInit(options, context),
 });

@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { SetupDirectory } from "../../../tests/support/setup_directory.ts";
 import { runCommandLine } from "../command_line.ts";
+import { ReaderGone } from "../terminal/output.ts";
 
 const ARCHIVE_KEY = `${"A".repeat(43)}=\n`;
 
@@ -168,4 +169,14 @@ Deno.test("init takes an admin token only from a flag", async () => {
   await files.init("--host a --token-file ~/other/token");
   equal(files.read("prod/node-1/token"), files.read("other/token"));
   doesNotMatch(await files.init("--config ~/prod/client.json"), /warning/);
+});
+
+Deno.test("init finishes even if its output pipe is closed", async () => {
+  using files = new SetupDirectory();
+  const context = capturedContext();
+  context.output.stdout = (): never => {
+    throw new ReaderGone();
+  };
+  await runCommandLine(["init", `${files.root}/prod`, "--host", "a"], context);
+  equal(files.json("prod/client.json").url, "https://a:4001");
 });

@@ -45,18 +45,17 @@ export async function runInit(
   }
 
   const { authority, isNew } = await openCertificateAuthority(directory);
-  if (isNew) {
-    output.stdout(`Created a new CA in ${directory}. Keep this directory private, and back it up.\n`);
-  }
   await update(secrets["token-file"], plan.token);
   await update(join(directory, NODES_FILE), jsonText({ version: NODES_VERSION, nodes: plan.nodes }));
   const outcomes: Outcome[] = [];
-  for (const node of plan.planned) {
-    const outcome = await writeNode(node, authority, output);
-    output.stdout(`${node.directory} (${node.host}): ${outcome}\n`);
-    outcomes.push(outcome);
-  }
+  for (const node of plan.planned) outcomes.push(await writeNode(node, authority, output));
   await update(clientPath, jsonText(client));
+
+  // Printing comes last, because it fails if a program such as `head` closes the pipe.
+  if (isNew) {
+    output.stdout(`Created a new CA in ${directory}. Keep this directory private, and back it up.\n`);
+  }
+  plan.planned.forEach((node, at) => output.stdout(`${node.directory} (${node.host}): ${outcomes[at]}\n`));
   output.stdout(nextSteps(plan, outcomes, directory, installedCommand));
   return EXIT.ok;
 }

@@ -46,7 +46,7 @@ const NODE_GROUPS: OptionGroups = [
     "Archive options:",
     "archive archive-every archive-keep archive-requests archive-instance-role archive-key-file archive-kms-key",
   ],
-  ["Fleet options:", "fleet fleet-ca fleet-skip-check"],
+  ["Fleet options (experimental):", "fleet fleet-ca fleet-skip-check"],
   [
     "Tuning options:",
     "election-timeout-ms heartbeat-ms lease-ms readers processes memory engine mysql-snapshot-isolation",

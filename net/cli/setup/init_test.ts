@@ -180,3 +180,14 @@ Deno.test("init finishes even if its output pipe is closed", async () => {
   await runCommandLine(["init", `${files.root}/prod`, "--host", "a"], context);
   equal(files.json("prod/client.json").url, "https://a:4001");
 });
+
+Deno.test("init changes only the named node's options, and makes a store's path absolute", async () => {
+  using files = new SetupDirectory();
+  await files.init("--host a,b --token same");
+  files.edit("prod/node-2/walraft.json", { weight: 2 });
+  await files.init("--host b --token same --archive backups");
+  const { weight, archive } = files.json("prod/node-2/walraft.json");
+  deepEqual([weight, archive], [2, `${Deno.cwd()}/backups`]);
+  equal(files.json("prod/node-1/walraft.json").archive, undefined);
+  doesNotMatch(await files.init("--host c"), /warning/);
+});

@@ -145,3 +145,31 @@ Deno.test("install reports a failed step or start, and a rerun finishes", async 
     match(await machine.install(), /The node is running/);
   }
 });
+
+Deno.test("install takes over an empty data directory, and needs no keys without a bucket", async () => {
+  using machine = await ScriptedMachine.create();
+  machine.edit(CONFIG, { archive: undefined });
+  machine.remove("prod/node-1/archive.env");
+  machine.write("var/lib/walraft/lost+found/x", "");
+  machine.failing = /^runuser .* -w/;
+  match(await machine.install(), /owner of the empty directory/);
+});
+
+Deno.test("install accepts moved data, and another node's directory while there is no data", async () => {
+  using machine = await ScriptedMachine.create();
+  machine.write("var/lib/walraft/node.json", "data");
+  await machine.install();
+  machine.remove("var/lib/walraft/node.json");
+  await machine.install({ dir: "prod/node-2", replace: true });
+  equal(machine.read("etc/walraft/cert.pem"), machine.read("prod/node-2/cert.pem"));
+});
+
+Deno.test("install does nothing from source, or after Ctrl-C", async () => {
+  using machine = await ScriptedMachine.create();
+  const options = { dir: `${machine.root}/prod/node-1`, dryRun: false, replace: false };
+  await rejects(runInstall(options, capturedContext(), machine), /deno task build/);
+  const context = capturedContext({ selfCommand: [`${machine.root}/program`] });
+  context.interrupt();
+  await rejects(runInstall(options, context, machine), /SIGINT/);
+  deepEqual(machine.changes, []);
+});

@@ -157,7 +157,7 @@ Deno.test("ServerTls reloads changed files and keeps the old credentials while t
   using fixture = new TlsFixture(files);
   const [oldServer, oldClient] = await fixture.pair({ caCerts: [authority.text] });
 
-  const next = await other.sign("node-1");
+  const next = await other.sign("renamed");
   Deno.copyFileSync(next.certificate, files.certificate);
   fixture.clock.advance(1_000);
   const [kept, keptClient] = await fixture.pair({ caCerts: [authority.text] });

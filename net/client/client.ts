@@ -159,7 +159,7 @@ export function clientDeps(
     answerBytesMax: positive("answerBytesMax", options.answerBytesMax ?? DEFAULTS.answerBytesMax),
     pin,
   });
-  const defaults = {
+  const defaults: DatabaseDefaults = {
     timeoutMs: positive("timeoutMs", options.timeoutMs ?? DEFAULTS.timeoutMs),
     idempotencyKeys: options.idempotencyKeys ?? true,
     level: options.level,

@@ -52,7 +52,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],
-  ["Several clusters (experimental):", [FLEET, MOVE]],
+  ["Several clusters:", [FLEET, MOVE]],
   ["Deployment and monitoring:", [INIT, INSTALL, CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],
   ["Other commands:", [completionCommand(() => COMMANDS), VERSION]],
 ];

@@ -24,7 +24,7 @@ const CHOICES = Object.keys(ACTIONS);
 
 export const FLEET = clientCommand({
   name: "fleet",
-  summary: "show a fleet's clusters, add, remove or replace one, or repair its store",
+  summary: "show a fleet's clusters, add, remove or replace one, or repair its store (experimental)",
   args: [
     URL_ARGUMENT,
     { name: "[action]", help: `${CHOICES.join(", ")} (default: status)`, choices: CHOICES },

@@ -6,7 +6,7 @@ import { JSON_OPTION } from "../terminal/json_output.ts";
 
 export const MOVE = clientCommand({
   name: "move",
-  summary: "move databases to other clusters of the fleet, while they are in use",
+  summary: "move databases to other clusters of the fleet, while they are in use (experimental)",
   args: [URL_ARGUMENT, {
     name: "<pattern>",
     help: "comma-separated database names, or patterns such as 'shop-*'",

@@ -122,6 +122,29 @@ Deno.test("a transaction whose next part never arrives is voided", async () => {
   await cluster.close();
 });
 
+Deno.test("a transaction that waits for a smaller one times out, and commits after that one has ended", async () => {
+  const { cluster, file } = await start(1);
+  const other = await MountedFile.open(file.mounts, "other");
+  const [first, last] = other.partsFor(TABLE, 4_096);
+  await other.send(first!);
+  await rejects(file.commit(LARGE, 4_096), { code: "timeout", message: /another large transaction/ });
+  await other.send(last!);
+  await file.fence();
+  await file.commit(LARGE, 4_096);
+  await cluster.close();
+});
+
+Deno.test("quotas limit a mount's growth and its commits per second", async () => {
+  const { cluster, file } = await start(1);
+  const quota = "'main' AS database, 8192 AS size_bytes, 2 AS writes_per_second, 0 AS executor_percent";
+  await cluster.execute(`CREATE TABLE quotas AS SELECT ${quota}`, "_walraft");
+  await rejects(file.commit(LARGE), { code: "database_full" });
+  await file.fence();
+  await file.commit("DELETE FROM t");
+  await rejects(file.commit("DROP TABLE t"), { code: "rate_limited" });
+  await cluster.close();
+});
+
 Deno.test("an invalid commit or read is rejected with its cause, and changes nothing", async () => {
   const { cluster, file } = await start(1);
   const [valid] = file.partsFor("INSERT INTO t VALUES (1)");

@@ -89,6 +89,18 @@ Deno.test("a waiting standby finds the leader, and returns to the other node aft
   await rejects(mounts.servedBy(), { code: "database_mounted" });
 });
 
+Deno.test("a call to an unresponsive node fails as soon as another node leads", async () => {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  await using lost = serve("lost");
+  await using leader = serve("leader", { runsHere: () => true });
+  lost.proxy.send = () => promise.then(() => new Response());
+  using mounts = connect([lost.url, leader.url]);
+  const waiting = rejects(mounts.readMount(READ, WAIT_MS), { retry: "safe", message: /was closed/ });
+  await rejects(mounts.renewMount(OWNER, 1), /no response/);
+  await mounts.renewMount(OWNER, WAIT_MS);
+  await waiting.finally(resolve);
+});
+
 Deno.test("another cluster's node serves no call, and is a final error only if no other node is left", async () => {
   await using own = serve("own", { renewMount: () => Promise.reject(new NodeError("no_leader", "wait")) });
   await using other = serve("other", { clusterId: "two" });

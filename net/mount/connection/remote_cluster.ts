@@ -29,6 +29,8 @@ export class RemoteCluster {
   #searchPauseMs: Milliseconds = SEARCH_MS_MIN;
   /** For each method, the nodes whose last call was rejected before it reached the cluster, as by a proxy. */
   readonly #rejections = new Map<MountMethod, Set<RemoteNode>>();
+  /** The nodes whose last call got no response from the cluster. */
+  readonly #unresponsive = new Set<RemoteNode>();
   #isClosed = false;
 
   constructor(urls: readonly string[], credentials: Credentials) {
@@ -54,8 +56,9 @@ export class RemoteCluster {
     const isMember = clusterId !== undefined && clusterId === this.#clusterId;
     if (isMember) {
       this.#rejections.get(method)?.delete(node);
+      this.#onResponse(node, leads === true);
       this.#searchIfDue(node, leads === true);
-    }
+    } else this.#unresponsive.add(node);
     if (!(result instanceof NodeError)) return result;
     if (isMember && (result.retry === "never" || CLUSTER_ERRORS.has(result.code))) throw result;
     this.#usable = [...this.#usable.filter((each) => each !== node), node];
@@ -78,6 +81,14 @@ export class RemoteCluster {
     const node = this.#known.get(url.href) ?? new RemoteNode(url, this.#credentials);
     this.#known.set(url.href, node);
     return node;
+  }
+
+  /** Once another node leads, the calls that wait for an unresponsive one fail without using up their timeouts. */
+  #onResponse(node: RemoteNode, leads: boolean): void {
+    this.#unresponsive.delete(node);
+    if (!leads || this.#unresponsive.size === 0) return;
+    for (const other of this.#unresponsive) other.disconnect();
+    this.#unresponsive.clear();
   }
 
   #searchIfDue(node: RemoteNode, leads: boolean): void {
@@ -105,6 +116,7 @@ export class RemoteCluster {
     const body = encodeMessage({ timeoutMs: PROBE_MS });
     const { result, leads } = await node.call("nodes", body, this.#clusterId, PROBE_MS);
     if (result instanceof NodeError) return [];
+    this.#onResponse(node, leads === true);
     this.#usable = [...new Set(leads ? [node, ...this.#usable] : [...this.#usable, node])];
     return result.fields.addresses as string[];
   }

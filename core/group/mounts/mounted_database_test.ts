@@ -77,6 +77,19 @@ Deno.test("a fence's state includes a commit in flight, and a repeated call comm
   await cluster.close();
 });
 
+Deno.test("fencing needs a majority, and a delayed commit does not disturb the next fence", async () => {
+  const { cluster, file } = await start(3);
+  const delayed = file.partsFor(LARGE);
+  cluster.network.partition([1], [2, 3]);
+  await rejects(mountsOf(cluster, 1).fenceMount(file.owner, "main", 100), { retry: "safe" });
+  cluster.network.partition([1], [2, 3], false);
+  await file.fence();
+  await rejects(file.send(...delayed), OUTDATED);
+  await file.commit("DELETE FROM t");
+  await file.assertStored();
+  await cluster.close();
+});
+
 Deno.test("the version survives elections, checkpoints, restarts and a new index range, but a fence does not", async () => {
   const { cluster, file } = await start(3);
   const { version } = file.state;

@@ -7,16 +7,16 @@ import type { MountLease, MountRequest, Mounts } from "../service/mounts.ts";
 
 /** The owner uses this part of each lease. The rest covers clock drift and stopping the command. */
 const USABLE_SHARE = 0.8;
-const RENEW_EVERY_MS = 1_000;
+const RENEW_EVERY_MS = 500;
 /** Short enough to try several nodes within one lease. */
 const RENEW_TIMEOUT_MS = 2_000;
-const RENEW_RETRY_MS = 100;
 /** Shorter than a lease, so that a late response still leaves time to renew. */
 const ACQUIRE_TIMEOUT_MS = 5_000;
 /** This interval is most of the takeover time after a clean stop. */
 const STANDBY_POLL_MS = 300;
 /** Enough to reach a working node of three. An unreleased lease only delays the standby. */
 const RELEASE_ATTEMPTS = 3;
+const RELEASE_RETRY_MS = 100;
 
 export interface LeasePorts {
   readonly cluster: Mounts;
@@ -105,7 +105,7 @@ export class Lease {
       try {
         return await cluster.releaseMount(this.owner, RENEW_TIMEOUT_MS);
       } catch {
-        await sleep(clock, RENEW_RETRY_MS);
+        await sleep(clock, RELEASE_RETRY_MS);
       }
     }
   }
@@ -123,22 +123,25 @@ export class Lease {
     return false;
   }
 
+  /** Renewals overlap, so that one that waits for a lost node does not delay the next. */
   async #keepRenewing(): Promise<void> {
+    while (true) {
+      await sleep(this.ports.clock, RENEW_EVERY_MS);
+      if (!this.#isHeld()) return;
+      void this.#renew();
+    }
+  }
+
+  async #renew(): Promise<void> {
     const { cluster, clock } = this.ports;
-    await sleep(clock, RENEW_EVERY_MS);
-    while (this.#isHeld()) {
-      const askedMs = clock.nowMs();
-      const leftMs = Math.max(1, Math.ceil(this.#deadlineMs - askedMs));
-      try {
-        await cluster.renewMount(this.owner, Math.min(RENEW_TIMEOUT_MS, leftMs));
-        this.#deadlineMs = askedMs + this.#usableMs;
-        this.#renewalFailure = undefined;
-        await sleep(clock, RENEW_EVERY_MS);
-      } catch (error) {
-        this.noteFailure(error);
-        this.#renewalFailure = messageOf(error);
-        await sleep(clock, RENEW_RETRY_MS);
-      }
+    const askedMs = clock.nowMs();
+    try {
+      await cluster.renewMount(this.owner, RENEW_TIMEOUT_MS);
+      if (this.#isHeld()) this.#deadlineMs = Math.max(this.#deadlineMs, askedMs + this.#usableMs);
+      this.#renewalFailure = undefined;
+    } catch (error) {
+      this.noteFailure(error);
+      this.#renewalFailure = messageOf(error);
     }
   }
 }

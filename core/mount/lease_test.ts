@@ -24,7 +24,7 @@ Deno.test("acquireLease(): only a standby waits past the timeout, until it is in
 Deno.test("Lease: outlasts an election, but ends before the cluster's lease, counted from the request", async () => {
   const cluster = new MemoryMounts();
   const lease = (await acquire(cluster))!;
-  cluster.fail("renew", "no_leader", 50);
+  cluster.fail("renew", "no_leader", 14);
   await cluster.finish(sleep(cluster.clock, 20_000));
   lease.check();
   let askedMs = 0;
@@ -58,4 +58,12 @@ Deno.test("Lease: ends when the cluster cancels it, and before its release is se
   throws(() => lease.check(), /has stopped/);
   await cluster.finish(released);
   strictEqual(cluster.count("release"), 2);
+});
+
+Deno.test("Lease: a renewal whose response arrives after the deadline does not count", async () => {
+  const cluster = new MemoryMounts();
+  const lease = (await acquire(cluster))!;
+  cluster.hooks.renew = () => cluster.clock.stall(7_600);
+  await cluster.finish(sleep(cluster.clock, 500));
+  throws(() => lease.check(), /not renewed/);
 });

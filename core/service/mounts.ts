@@ -12,7 +12,10 @@ export interface Mounts {
    * @throws NodeError `database_mounted` while any of them has another owner
    */
   acquireMount(request: MountRequest, timeoutMs: Milliseconds): Promise<MountLease>;
-  /** If this call succeeds, no other owner starts until `leaseMs` after the call was made. */
+  /**
+   * If this call succeeds before the lease has run out, no other owner starts until `leaseMs` after the call was
+   * made. A later success proves nothing, because a new leader may respond before it knows the owners.
+   */
   renewMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
   /** Ends the lease, so that a standby can start immediately. */
   releaseMount(owner: string, timeoutMs: Milliseconds): Promise<void>;

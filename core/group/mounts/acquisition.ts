@@ -78,7 +78,7 @@ function requireFree(leases: Leases, names: readonly string[]): void {
   for (const name of names) {
     const holder = leases.of(name)?.holder;
     if (holder !== undefined) {
-      throw new NodeError("database_mounted", `Cannot mount ${name}: ${holder} has mounted it`);
+      throw new NodeError("database_mounted", `${holder} has mounted ${name}`);
     }
   }
 }

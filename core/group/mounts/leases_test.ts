@@ -6,7 +6,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 
-const TAKEN = { code: "database_mounted", message: /web1 has mounted it/ };
+const TAKEN = { code: "database_mounted", message: /web1 has mounted/ };
 const LOST = { code: "mount_lost" };
 const TABLE = "CREATE TABLE t (x)";
 
@@ -55,7 +55,7 @@ Deno.test("a new leader waits a full lease, and the deposed one neither renews n
   await cluster.close();
 });
 
-Deno.test("a restarted leader protects a mounted database before it has read the leases", async () => {
+Deno.test("a restarted leader protects a mounted database, and renews, before it has read the leases", async () => {
   const cluster = await NodeCluster.start(1);
   const file = await MountedFile.open(mountsOf(cluster));
   await cluster.execute(TABLE, "other");
@@ -64,6 +64,7 @@ Deno.test("a restarted leader protects a mounted database before it has read the
   const drops = ["main", SETTINGS_DATABASE].map((name) => cluster.node(1).dropDatabase(name, CALL_MS));
   const changes = [cluster.write(1, TABLE), ...drops].map((change) => rejects(change, /web1 has mounted/));
   await cluster.advance(300);
+  await file.renew();
   cluster.member(1).readerGate.release();
   await cluster.finish(Promise.all(changes));
   await file.fence();
@@ -82,6 +83,7 @@ Deno.test("a cancellation ends the mount immediately, survives a restart, and ma
     await rejects(file.commit(TABLE), { ...LOST, message: /canceled/ });
     await cluster.advance(100);
     if (restarts) await cluster.restart(1);
+    await rejects(file.fence(), LOST);
     await rejects(file.renew(), LOST);
     await file.release();
     await rejects(acquire(cluster, "web1", "main"), TAKEN);
@@ -127,7 +129,7 @@ Deno.test("restoring the settings keeps the current leases, and brings back no e
   await cluster.finish(node.restore(SETTINGS_DATABASE, chunks, CALL_MS));
   await cluster.restart(1);
   await current.renew();
-  await rejects(earlier.renew(), LOST);
+  await rejects(earlier.fence(), LOST);
   await cluster.close();
 });
 

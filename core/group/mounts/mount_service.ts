@@ -74,12 +74,14 @@ export class MountService implements MountOwners {
   }
 
   renew(owner: string, deadlineMs: Milliseconds): Promise<void> {
+    // Reading the leases needs an executor, which can take long to start. Each then gets a full lease anyway.
+    if (this.#leases?.isLoaded === false) return this.#renew(this.#leases, undefined, deadlineMs);
     return this.#withLease(owner, deadlineMs, (lease, leases) => this.#renew(leases, lease, deadlineMs));
   }
 
   /** The quorum proves that any later leader is elected after this call was made. That leader waits a full lease. */
-  async #renew(leases: Leases, lease: Lease, deadlineMs: Milliseconds): Promise<void> {
-    leases.extend(lease);
+  async #renew(leases: Leases, lease: Lease | undefined, deadlineMs: Milliseconds): Promise<void> {
+    if (lease !== undefined) leases.extend(lease);
     await this.#deps.gate.confirm(deadlineMs);
     leases.requireTerm();
   }

@@ -9,9 +9,10 @@ import { sized } from "../support/rotation.ts";
 import { ProcessFleet, QUICK_ELECTION } from "./process_fleet.ts";
 
 const TOKEN = "admin-secret-0123456789";
-const TENANT_COUNT = sized(9, 300);
-/** The pause between sign-ups, which keeps their number small. */
-const SIGN_UP_MS = sized(2_000, 500);
+const TENANT_COUNT = sized(3, 300);
+/** The pause between sign-ups, and their maximum number per step. A dump takes up to a second per tenant. */
+const SIGN_UP_MS = 500;
+const SIGN_UPS_MAX = sized(2, 300);
 const LACKS_MYSQLDUMP = await isMissing("mysqldump", {
   command: "apt-get install mariadb-client",
   version: /MariaDB/,
@@ -53,7 +54,10 @@ class Application {
   async withSignUps(work: () => Promise<unknown>): Promise<void> {
     let isDone = false;
     const signUps = async (): Promise<void> => {
-      for (; !isDone; await sleep(SIGN_UP_MS)) await this.signUp();
+      for (let count = 0; count < SIGN_UPS_MAX && !isDone; count++) {
+        await this.signUp();
+        await sleep(SIGN_UP_MS);
+      }
     };
     await Promise.all([signUps(), work().finally(() => isDone = true)]);
   }

@@ -112,3 +112,13 @@ Deno.test("a listing reads several pages, and looks up no dropped database", asy
   };
   deepStrictEqual(await listFleetNames({ node, client: ADMIN } as never), databases.map(({ name }) => name));
 });
+
+Deno.test("MySQL's catalog needs no store, even for a name that does not exist", async () => {
+  await using fixture = await start();
+  const a = await fixture.mysql("a");
+  await a.run("USE in_a");
+  fixture.fleet.store.isDown = true;
+  await a.expect(LIST, "in_a|in_b|in_c", 0);
+  await a.expect(`${SCHEMATA} WHERE SCHEMA_NAME IN ('in_b', 'none')`, "in_b", 0);
+  await a.run("SHOW TABLES FROM mysql");
+});

@@ -51,56 +51,83 @@ export async function catalogFor(
 ): Promise<Catalog> {
   const own = await ownDatabases(node);
   const view = node.hasFleetStore() ? await node.fleetView("stale") : undefined;
-  if (view === undefined) return { databases: own, readsMax: LIMITS.mysqlSchemaDatabasesMax };
+  const others = otherClusters(view);
+  const readsMax = LIMITS.mysqlSchemaDatabasesMax;
+  if (others.length === 0 && !view?.isRestoring && !view?.hasLost) return { databases: own, readsMax };
   const { text, parameters, readsEach, used } = query;
-  const known = new Set(own);
-  const asked = new Set<string>();
-  /** Returns false if there are too many names. */
-  const lookUp = async (names: readonly string[], exists = isVisible): Promise<boolean> => {
-    const unknown = [...new Set(names)].filter((name) =>
-      !known.has(name) && !asked.has(name) && name !== NO_DATABASE
-    );
-    if (unknown.length > NAMED_MAX) return false;
-    for (const name of unknown) asked.add(name);
-    await Promise.all(unknown.map(async (name) => {
-      // A real database can have a system schema's name, but the schema must not depend on the fleet.
-      const isFound = await exists(node, name).catch((error) =>
-        !isSystemSchema(name) && Promise.reject(error)
-      );
-      if (isFound) known.add(name);
-    }));
-    return true;
-  };
+  const known = new KnownNames(node, own);
   const schemata = schemataOf(text, parameters);
-  const hasNamed = await lookUp([
-    ...schemata ?? [],
-    ...comparedSchemas(text, parameters).map(({ value }) => value),
-  ]);
-  const readsAll = readsEach && schemasOf(text, parameters, [...known, ...SYSTEM_SCHEMAS]) === undefined;
+  const compared = comparedSchemas(text, parameters).map(({ value }) => value);
+  const hasNamed = await known.tryLookUp([...schemata ?? [], ...compared]);
+  const readsAll = readsEach &&
+    schemasOf(text, parameters, [...known.databases, ...SYSTEM_SCHEMAS]) === undefined;
   const granted = exactGrants(principal);
   const isComplete = (hasNamed && schemata !== undefined && !readsAll) ||
-    (granted !== undefined && await lookUp(granted));
-  const others = otherClusters(view);
-  const isAlone = others.length === 0 && !view.isRestoring && !view.hasLost;
-  // With too many databases in this cluster alone, such a query reads only the current one, as outside a fleet.
-  const readsCurrent = readsAll && own.length > LIMITS.mysqlSchemaDatabasesMax;
-  const all = isComplete || isAlone ? undefined : await fleet?.listDatabases();
+    (granted !== undefined && await known.tryLookUp(granted));
+  const all = isComplete ? undefined : await fleet?.listDatabases();
   if (all !== undefined) {
-    const readsMax = LIMITS.mysqlSchemaDatabasesMax * (others.length + 1);
-    if (!readsAll || all.length <= readsMax) return { databases: all, readsMax };
-    const problem =
-      `the fleet has ${all.length} databases, and a query reads at most ${readsMax}; add TABLE_SCHEMA = 'name'`;
-    if (!readsCurrent) throw new MysqlFailure(1104, "42000", `Cannot read every schema: ${problem}`);
-    const message = `The result covers only the current database: ${problem}`;
-    return { databases: all, readsMax, warnings: [{ code: 1105, message }] };
+    const catalog = { databases: all, readsMax: readsMax * (others.length + 1) };
+    return readsAll && all.length > catalog.readsMax ? tooLarge(catalog, own.length) : catalog;
   }
-  await lookUp(used, isUsable);
-  const catalog = { databases: [...known].sort(), readsMax: LIMITS.mysqlSchemaDatabasesMax };
-  if (isComplete || isAlone) return catalog;
-  const message = `The result covers only cluster ${view.cluster}; the fleet's other databases are in ${
-    others.join(", ")
-  }`;
+  await known.lookUp(used, isUsable);
+  const catalog = { databases: [...known.databases].sort(), readsMax };
+  if (isComplete) return catalog;
+  const message = `The result covers only cluster ${view!.cluster}; ` +
+    `the fleet's other databases are in ${others.join(", ")}`;
   return { ...catalog, warnings: [{ code: 1105, message }] };
+}
+
+/** If this cluster alone has too many databases, a query reads only the current one, as outside a fleet. */
+function tooLarge(catalog: Catalog, ownCount: number): Catalog {
+  const problem = `the fleet has ${catalog.databases.length} databases, and a query reads at most ` +
+    `${catalog.readsMax}; add TABLE_SCHEMA = 'name'`;
+  if (ownCount <= LIMITS.mysqlSchemaDatabasesMax) {
+    throw new MysqlFailure(1104, "42000", `Cannot read every schema: ${problem}`);
+  }
+  return {
+    ...catalog,
+    warnings: [{ code: 1105, message: `The result covers only the current database: ${problem}` }],
+  };
+}
+
+/** The names whose owners one query has asked. */
+class KnownNames {
+  readonly databases: Set<string>;
+  readonly #missing = new Set([NO_DATABASE]);
+  readonly #node: Databases;
+
+  constructor(node: Databases, own: readonly string[]) {
+    this.#node = node;
+    this.databases = new Set(own);
+  }
+
+  /** Returns false if only a listing can decide, because there are too many names or the store is unavailable. */
+  async tryLookUp(names: readonly string[]): Promise<boolean> {
+    if (this.#unknown(names).length > NAMED_MAX) return false;
+    try {
+      await this.lookUp(names, isVisible);
+      return true;
+    } catch (error) {
+      if (error instanceof NodeError && error.code === "fleet_unavailable") return false;
+      throw error;
+    }
+  }
+
+  async lookUp(names: readonly string[], exists: typeof isVisible): Promise<void> {
+    await Promise.all(
+      this.#unknown(names).map(async (name) => {
+        // A real database can have a system schema's name, but the schema must not depend on the fleet.
+        const isFound = await exists(this.#node, name).catch((error) =>
+          !isSystemSchema(name) && Promise.reject(error)
+        );
+        (isFound ? this.databases : this.#missing).add(name);
+      }),
+    );
+  }
+
+  #unknown(names: readonly string[]): string[] {
+    return [...new Set(names)].filter((name) => !this.databases.has(name) && !this.#missing.has(name));
+  }
 }
 
 /** Returns the only databases that a client may see, unless it has a pattern or a role. */

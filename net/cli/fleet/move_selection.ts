@@ -31,6 +31,7 @@ export interface Selected {
 export type Listing = FleetSteps["unfinished"]["response"] & {
   readonly source: Peer;
   readonly databases: readonly DatabaseInfo[];
+  readonly mounted: readonly string[];
 };
 
 /** Lists the targets last, so that they have every database that an earlier run is still moving. */
@@ -41,7 +42,9 @@ export async function listClusters(peers: readonly Peer[], targets: readonly Pee
       // A listing omits a database while it arrives.
       if (state === "arriving") await source.step("settle", { name, abort: false });
     }
-    return { ...unfinished, source, databases: await source.client.databases(source.call) };
+    const { mounts = [] } = await source.client.cluster(source.call);
+    const mounted = mounts.map(({ database }) => database);
+    return { ...unfinished, source, mounted, databases: await source.client.databases(source.call) };
   };
   return [
     ...await onEach(peers.filter((peer) => !targets.includes(peer)), "list the databases of", list),
@@ -102,8 +105,13 @@ function assignTargets(
   const loads = new Map(
     targets.map((listing) => [listing.source.name, weightOf(userDatabases(listing), options)]),
   );
+  // A mounted database cannot move, so a balance must choose others.
+  const mounted = new Set(targets.flatMap((listing) => listing.mounted));
   // A balance by count then moves the smallest databases.
-  const weighted = selected.filter(({ refusal }) => refusal === undefined).sort((a, b) => b.bytes - a.bytes)
+  const weighted = selected.filter(({ name, refusal }) => refusal === undefined && !mounted.has(name)).sort((
+    a,
+    b,
+  ) => b.bytes - a.bytes)
     .map((each) => ({ name: each.name, cluster: each.source.name, weight: weightOf([each], options) }));
   const plan = (options.balance ? balance : spread)(weighted, loads);
   for (const database of selected) {

@@ -59,10 +59,18 @@ Deno.test("a drain checks every target first, catches a new database, and names 
 
 Deno.test("a balance stays within the named clusters, and a second one moves nothing", async () => {
   await using setup = await start();
-  const { fleet, move, owners } = setup;
+  const { fixture, fleet, move, owners } = setup;
   await fleet.execute("a", "t3", "INSERT INTO t VALUES (zeroblob(100000))");
   match(await move({ balance: true, to: "b,c" }), /Databases: none/);
   match(await move({ balance: true, dryRun: true }), /will still differ/);
+  const { intercept } = fixture;
+  fixture.intercept = async (url, _init, send) => {
+    const response = await send();
+    if (!url.endsWith("/v1/cluster")) return response;
+    return Response.json({ ...await response.json(), mounts: [{ database: "t1", owner: "app" }] }, response);
+  };
+  match(await move({ balance: true, balanceBy: "count", dryRun: true }), /t2: would move.*\nt3: would move/);
+  fixture.intercept = intercept;
   await move({ balance: true, balanceBy: "count" });
   equal(await owners(), "bca");
   match(await move({ balance: true, balanceBy: "count" }), /Databases: 3 already there/);

@@ -62,6 +62,7 @@ Deno.test("a statement applies wherever it can, names the other clusters, and is
   for (const [sql, partial, complete] of steps) {
     fixture.cut("b");
     await a.expect(sql, 1205);
+    await a.expect(sql, 1205);
     match(a.message, /^Cannot change the user in cluster b \([^()]*\); .* run the statement again/);
     equal(await grants(fixture), partial);
     fixture.unreachable.clear();
@@ -105,7 +106,7 @@ Deno.test("of two concurrent creations with different passwords, at most one suc
     const outcomes = sessions.map((session, at) =>
       session.send(`CREATE USER ${other} IDENTIFIED BY 'pw${at}'`)
     );
-    match((await fixture.fleet.finish(Promise.all(outcomes))).join(), /1396|1205/);
+    match((await fixture.fleet.finish(Promise.all(outcomes))).join(), other === "a" ? /1396/ : /1396|1205/);
   }
 });
 
@@ -149,4 +150,12 @@ Deno.test("a statement also reaches a cluster that joins while it runs", async (
   };
   await a.run(CREATE);
   equal(await grants(fixture), ",,");
+});
+
+Deno.test("a user that exists in only one cluster can change its password", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1 });
+  await (await fixture.mysql("a")).run(CREATE);
+  await fixture.fleet.execute("b", "_walraft", "DELETE FROM tokens");
+  await (await fixture.mysql("a", "app@%", "pw")).run("SET PASSWORD = 'new'");
+  equal(await grants(fixture), ",-");
 });

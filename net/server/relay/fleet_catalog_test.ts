@@ -66,6 +66,7 @@ Deno.test("a MySQL listing has the databases that both clusters grant", async ()
     const session = await fixture.mysql("a", `${user}@%`, "pw");
     await session.expect(`USE ${user === "exact" ? "in_b" : "in_a"}; SHOW DATABASES`, outcome);
   };
+  await (await fixture.mysql("a")).expect("SHOW DATABASES", "_walraft|in_a|in_b|in_c");
   await expect("wide", "in_a|in_c");
   await fleet.execute("c", "_walraft", "DELETE FROM tokens");
   await expect("wide", 1205);

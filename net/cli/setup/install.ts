@@ -30,7 +30,7 @@ export const INSTALL = command({
   /var/lib/walraft/                    the data directory, unless walraft init was given --data
   /etc/systemd/system/walraft.service  the unit that walraft service prints
 
-It is safe to repeat. It never changes data, and never restarts a running node.
+It is safe to repeat. It never changes data, and never restarts a running member of a cluster.
 
 Without systemd or root, run the same node with: cd DIR && walraft serve --config walraft.json`,
   async run(options, context) {

@@ -28,6 +28,18 @@ export async function systemProblems(machine: Machine, source: string): Promise<
   return problems;
 }
 
+/** Whether a directory belongs to a node that has joined a cluster, or has agreed to bootstrap one. */
+export function hasData(directory: string | undefined): boolean {
+  if (directory === undefined) return false;
+  try {
+    // `readNodeIdentity` would delete a temporary file that a running node is writing.
+    const identity = readJsonObject(join(directory, NODE_IDENTITY_PATH));
+    return identity !== undefined && (identity.state !== "joining" || identity.first !== undefined);
+  } catch {
+    return existsSync(join(directory, NODE_IDENTITY_PATH));
+  }
+}
+
 /** @param unit the installed unit, which may have been set up by hand */
 export function dataProblems(node: InstalledNode, unit: string): string[] {
   const { source, configDirectory, certificateName, service: { node: { dataDirectory } } } = node;
@@ -36,8 +48,6 @@ export function dataProblems(node: InstalledNode, unit: string): string[] {
     const [, quoted, bare] = new RegExp(`"--${option}=([^"]+)"| --${option}[= ](\\S+)`).exec(unit) ?? [];
     return quoted ?? bare ?? installed?.[option]?.toString();
   };
-  const hasData = (directory: string | undefined): boolean =>
-    directory !== undefined && existsSync(join(directory, NODE_IDENTITY_PATH));
   // The next step for most users is to delete the source directory.
   const local = join(source, LOCAL_DATA);
   const abandoned = [local, ...hasData(dataDirectory) ? [] : [previous("data")]].find(hasData);

@@ -31,7 +31,7 @@ class ScriptedMachine extends SetupDirectory implements Machine {
     const fails = this.failing.test(line) || /^getent \w/.test(line) && !hasRun("useradd") ||
       line.includes("is-active") && !hasRun("restart");
     if (fails) return Promise.resolve({ code: 127, text: "failed" });
-    if (/^useradd --system|^systemctl (enable|restart)/.test(line)) this.changes.push(line);
+    if (/^useradd --system|^systemctl (enable|restart|stop)/.test(line)) this.changes.push(line);
     const { uid, gid } = Deno.statSync(this.root);
     return Promise.resolve({
       code: 0,
@@ -80,9 +80,10 @@ Deno.test("install takes the steps that --dry-run lists, and is safe to repeat",
   deepEqual(machine.snapshot(), installed);
 });
 
-Deno.test("install replaces files only with --replace, and never restarts a running node", async () => {
+Deno.test("install replaces files only with --replace, and never restarts a running member", async () => {
   using machine = await ScriptedMachine.create();
   await machine.install();
+  machine.write("var/lib/walraft/node.json", '{ "state": "member" }');
   await runCommand("certs", `${machine.root}/prod`, "node-1");
   await machine.assertRejected(/key.pem exists and differs.*\n.*cert.pem exists and differs/);
   doesNotMatch(await machine.install({ replace: true }), /restart/);
@@ -172,4 +173,15 @@ Deno.test("install does nothing from source, or after Ctrl-C", async () => {
   context.interrupt();
   await rejects(runInstall(options, context, machine), /SIGINT/);
   deepEqual(machine.changes, []);
+});
+
+Deno.test("install stops a node that has not joined a cluster before it replaces its files", async () => {
+  using machine = await ScriptedMachine.create();
+  doesNotMatch(await machine.install(), /^stop/m);
+  machine.write("var/lib/walraft/node.json", '{ "state": "joining" }');
+  doesNotMatch(await machine.install(), /^stop/m);
+  match(await machine.install({ dir: "prod/node-2", replace: true }), /^stop [^]*\nenable and start/);
+  deepEqual(machine.changes.slice(-3).map((line) => line.split(" ")[1]), ["stop", "enable", "restart"]);
+  machine.write(UNIT, "# A unit of unknown origin may keep its data anywhere.");
+  doesNotMatch(await machine.install({ replace: true }), /^stop/m);
 });

@@ -6,12 +6,15 @@ import { PRIVATE, PUBLIC, readIfExists } from "../certs/placed_files.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { systemdUnit } from "../deployment/systemd_unit.ts";
 import type { InstallOptions } from "./install.ts";
-import { bucketProblems, dataProblems, portProblems, systemProblems } from "./install_checks.ts";
+import { bucketProblems, dataProblems, hasData, portProblems, systemProblems } from "./install_checks.ts";
 import { InstallPlan } from "./install_plan.ts";
 import { type InstalledNode, readInstalledNode } from "./installed_node.ts";
 import { isRunning, type Machine, mustRun, serviceUser, USER } from "./machine.ts";
 import { CONFIG_FILE, KEYS_FILE } from "./node_directory.ts";
 import { ownExecutable } from "./own_executable.ts";
+
+const UNIT_PATH = "/etc/systemd/system/walraft.service";
+const UNIT_HEADER = "# Written by walraft install. Use systemctl edit walraft for your own settings.\n";
 
 /** This is shorter than the unit's restart delay, so that no failed start goes unnoticed. */
 const POLL_MS = 500;
@@ -48,23 +51,28 @@ export async function runInstall(
     );
   }
 
+  // systemd keeps restarting a failing node, which could then start with a mix of old and new files.
+  const isOwnUnit = readIfExists(machine.root + UNIT_PATH)?.startsWith(UNIT_HEADER) ?? false;
+  const stops = isOwnUnit && plan.written.length > 0 && !(wasRunning && hasData(serve.dataDirectory));
+  const keepsRunning = wasRunning && !stops;
+  const stop = { text: "stop walraft.service", run: () => mustRun(machine, "systemctl", "stop", "walraft") };
   const start = {
-    text: wasRunning ? "keep walraft.service enabled and running" : "enable and start walraft.service",
+    text: keepsRunning ? "keep walraft.service enabled and running" : "enable and start walraft.service",
     async run(): Promise<void> {
       // An interrupted run may have written the unit without loading it.
       await mustRun(machine, "systemctl", "daemon-reload");
       await mustRun(machine, "systemctl", "enable", "walraft");
-      if (!wasRunning) await startService(serve, machine, signal);
+      if (!keepsRunning) await startService(serve, machine, signal);
     },
   };
-  for (const { text, run } of [...plan.steps, start]) {
+  for (const { text, run } of [...stops ? [stop] : [], ...plan.steps, start]) {
     signal.throwIfAborted();
     output.stdout(`${options.dryRun ? "would " : ""}${text}\n`);
     if (!options.dryRun) await run();
   }
   if (options.dryRun) return EXIT.ok;
   output.stdout(
-    wasRunning && needsRestart(serve, plan.written)
+    keepsRunning && needsRestart(serve, plan.written)
       ? "The changes apply at the next start. When walraft status --check succeeds, run: sudo systemctl restart walraft\n"
       : "The node is running. Check the cluster with walraft status, and the server log with journalctl -u walraft.\n",
   );
@@ -83,7 +91,7 @@ async function planInstall(
   }
   const { service } = node;
   const program = machine.root + executable.path;
-  const unitPath = `${machine.root}/etc/systemd/system/walraft.service`;
+  const unitPath = machine.root + UNIT_PATH;
   const user = await serviceUser(machine);
   const plan = new InstallPlan(machine, user, replace);
   plan.addUser();
@@ -97,8 +105,7 @@ async function planInstall(
     await plan.addFile(path, text, PRIVATE, basename(path) === KEYS_FILE ? "root" : USER);
   }
   const unit = systemdUnit(service, { installedCommand: [program] });
-  const header = "# Written by walraft install. Use systemctl edit walraft for your own settings.\n";
-  await plan.addFile(unitPath, header + unit.slice(unit.search(/^\[Unit\]/m)), PUBLIC, "root");
+  await plan.addFile(unitPath, UNIT_HEADER + unit.slice(unit.search(/^\[Unit\]/m)), PUBLIC, "root");
   for (const problem of dataProblems(node, readIfExists(unitPath) ?? "")) plan.problems.push(problem);
   const home = user?.home ?? `${machine.root}/home/${USER}`;
   for (const problem of bucketProblems(node, home)) plan.problems.push(problem);

@@ -18,6 +18,7 @@ Deno.test("RemoteDatabase: commits once, in parts, whether the request or the re
   const cluster = new MemoryMounts();
   const { remote } = await cluster.open(4_096);
   await remote.commit(filled(3, 9));
+  deepStrictEqual(cluster.calls, ["acquire", "fence", "commit", "committed"]);
   for (const [byte, call] of (["commit", "committed"] as const).entries()) {
     cluster.fail(call, "commit_unknown", 10);
     cluster.fail("fence", "no_leader", 3);

@@ -75,7 +75,10 @@ Deno.test("WalFile: commits each page's newest frame, without rolled-back frames
   strictEqual(cluster.version, 2);
   await pager.writeFrame(5, 6, 0, pageOf(4));
   await pager.writeFrame(6, 6, pageCount, pageOf(5));
-  for (const [page, byte] of [[5, 1], [6, 5], [9, 2]]) {
+  await pager.writeFrame(7, 8, 0, pageOf(6));
+  await pager.writeFrame(8, 6, pageCount, pageOf(5));
+  await pager.writeFrame(9, 4, pageCount, pageOf(5));
+  for (const [page, byte] of [[4, 5], [5, 1], [6, 5], [8, 6], [9, 2]]) {
     pager.committed.set(pageOf(byte!), (page! - 1) * PAGE_BYTES);
   }
   deepStrictEqual(cluster.file, pager.committed);

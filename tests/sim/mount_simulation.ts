@@ -52,7 +52,7 @@ function faultsOf(
 /** @throws Error that describes the violated guarantee */
 export async function simulateMounts(seed: number, onNote: OnNote = () => {}) {
   const random = new SeededRandom(seed);
-  const cluster = new SimCluster(random.fork(), { ...drawPlan(random.fork()), archive: undefined });
+  const cluster = new SimCluster(random.fork(), drawPlan(random.fork()));
   const ledger = new Ledger();
   const hosts = ["a", "b"].map((name) => new MountHost(name, cluster, ledger, random.fork()));
   const note = (text: string) => onNote(cluster.clock.nowMs(), text);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
+import { withoutWaitNotice } from "../../tests/support/captured_context.ts";
 import { freePorts } from "../../tests/support/free_ports.ts";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
 import { PERMISSIONS } from "./self_command.ts";
@@ -54,7 +55,7 @@ async function feed(
   await writer.close();
   const { code, stdout, stderr } = await process.output();
   const [out, err] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)) as [string, string];
-  return { code, out, err, bytes: stdout };
+  return { code, out, err: withoutWaitNotice(err), bytes: stdout };
 }
 
 Deno.test("databases can be piped in and out under the program's normal permissions", async () => {

@@ -17,7 +17,7 @@ export class Ledger {
   readonly outcomes: ("unknown" | "committed" | "failed")[] = [];
   readonly counts = { owners: 0, commits: 0, "lost leases": 0, "lost responses": 0 };
 
-  /** Checks a new owner's rows, which also settle every unknown outcome for good. */
+  /** Checks a new owner's rows, which also settle every unknown outcome permanently. */
   check(ids: readonly unknown[]) {
     this.outcomes.forEach((outcome, id) => {
       if (outcome === "unknown") this.outcomes[id] = ids.includes(id) ? "committed" : "failed";

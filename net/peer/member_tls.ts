@@ -3,7 +3,8 @@ import { connect, createSecureContext, type PeerCertificate, type TLSSocket } fr
 import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { BegunStream, type ByteStream } from "../common/tcp/byte_stream.ts";
-import { type AuthorityNames, CredentialFiles, type TlsOptions } from "../common/tcp/credentials.ts";
+import type { AuthorityNames } from "../common/tcp/authority_names.ts";
+import { CredentialFiles, type TlsOptions } from "../common/tcp/credentials.ts";
 import { rejectionOf, shakeHands } from "../common/tcp/server_handshake.ts";
 import { EncryptedSocket, TlsStream } from "../common/tcp/tls_stream.ts";
 import { PEER_TLS } from "../common/tcp/trial_handshake.ts";

@@ -23,7 +23,7 @@ function validToMs({ validToDate }: X509Certificate): Milliseconds {
   return validToDate.getTime();
 }
 
-function mayHaveSigned(issuer: X509Certificate, child: X509Certificate): boolean {
+export function mayHaveSigned(issuer: X509Certificate, child: X509Certificate): boolean {
   try {
     return child.verify(issuer.publicKey);
   } catch {

@@ -5,7 +5,8 @@ import { isDeepStrictEqual } from "node:util";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
-import { expiryMs, parseAll } from "./certificate_expiry.ts";
+import { type AuthorityNames, authorityNames } from "./authority_names.ts";
+import { expiryMs } from "./certificate_expiry.ts";
 import { withoutByteOrderMarks } from "../secret_file.ts";
 import { isPipeOrDevice } from "../special_files.ts";
 import { trialHandshake } from "./trial_handshake.ts";
@@ -164,13 +165,6 @@ export interface Credentials {
   readonly authorityNames: AuthorityNames;
 }
 
-/** Distinguished names. A node can accept another only if it trusts one of that node's issuers. */
-export interface AuthorityNames {
-  /** The issuers of the certificate and of its intermediates. */
-  readonly issuers: string[];
-  readonly trusted: string[];
-}
-
 function readPems({ certificate, key, authority, peerAuthority }: TlsFiles): PemStrings {
   const read = (file: string): string | Error => {
     try {
@@ -219,10 +213,7 @@ function openCredentials(options: TlsOptions, pems: PemStrings): Credentials {
     certificate,
     authority,
     expiresMs: expiryMs(certificate, cert!, ca!),
-    authorityNames: {
-      issuers: parseAll(cert!).map(({ issuer }) => issuer ?? ""),
-      trusted: parseAll(ca!).map(({ subject }) => subject ?? ""),
-    },
+    authorityNames: authorityNames(cert!, ca!),
   };
 }
 

@@ -2,6 +2,7 @@ import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import { deepEqual, equal, match, notEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { authorityNames } from "./authority_names.ts";
 import { CredentialFiles } from "./credentials.ts";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
@@ -117,7 +118,10 @@ Deno.test("CredentialFiles adopts each step of a rotation to a CA with an interm
     files.clock.advance(1_000);
     notEqual(await files.credentials.latest(), before);
   }
-  deepEqual(files.credentials.current.authorityNames.issuers, ["CN=ca-intermediate", "CN=ca-next"]);
+  const { issuers } = authorityNames(renewed.cert, next.cert);
+  const trusts = ({ cert }: Issued) =>
+    authorityNames("", cert).trusted.some((name) => issuers.includes(name));
+  deepEqual([intermediate, next, ca, await issue("ca-next")].map(trusts), [true, true, false, false]);
 });
 
 Deno.test("CredentialFiles renews the certificate of a node that has never trusted its own issuer", async () => {

@@ -3,7 +3,7 @@ import type { Metric } from "../../../core/service/cluster.ts";
 import type { RouteId } from "../api/route.ts";
 import { ClientMemory } from "../sessions/client_memory.ts";
 import type { PendingResponses } from "../sessions/pending_responses.ts";
-import type { AuthorityNames } from "../../common/tcp/credentials.ts";
+import type { AuthorityNames } from "../../common/tcp/authority_names.ts";
 import type { ServerTls } from "../../common/tcp/server_tls.ts";
 import type { HttpExtension } from "./http_message.ts";
 

@@ -20,12 +20,8 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  * contain user data.
  */
 export function describeError(error: unknown, timeoutSetting = "--timeout"): string {
-  if (!isWalraftError(error)) return visibleLines(explainSpecialFile(messageOf(error)));
-  // The node's advice to send a header applies only to HTTP clients, so replace it with advice for the CLI.
-  const message = namingTimeout(error, timeoutSetting).replace(
-    /send the header authorization: Bearer TOKEN/i,
-    "pass --token-file or set WALRAFT_TOKEN",
-  );
+  if (!isWalraftError(error)) return visibleLines(withTokenAdvice(explainSpecialFile(messageOf(error))));
+  const message = withTokenAdvice(namingTimeout(error, timeoutSetting));
   const advice = /No response .* within \d+ ms/.test(message)
     ? `to wait longer, use \`${timeoutSetting}\``
     // Such an error quotes a failure of another connection than the command's own.
@@ -33,4 +29,12 @@ export function describeError(error: unknown, timeoutSetting = "--timeout"): str
     ? undefined
     : ADVICE.find(([reason]) => reason.test(error.message))?.[1];
   return `${visibleLines(message)}${advice === undefined ? "" : `; ${advice}`} [${error.code}]`;
+}
+
+/** The node's advice to send a header applies only to HTTP clients, so replace it with advice for the CLI. */
+function withTokenAdvice(message: string): string {
+  return message.replace(
+    /send the header authorization: Bearer TOKEN/i,
+    "pass --token-file or set WALRAFT_TOKEN",
+  );
 }

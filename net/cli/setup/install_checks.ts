@@ -1,4 +1,5 @@
 /** Finds the reasons why an installed node would not start, or would start without its data. */
+import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
@@ -7,14 +8,13 @@ import { readAwsSettings } from "../../common/object_stores/s3/aws_settings.ts";
 import { parseAll } from "../../common/tcp/certificate_expiry.ts";
 import { listen } from "../../common/tcp/listen.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
-import { shellQuote } from "../backup/shell_word.ts";
 import { readIfExists } from "../certs/placed_files.ts";
 import type { InstalledNode } from "./installed_node.ts";
 import { type Machine, NOT_FOUND } from "./machine.ts";
-import { CONFIG_FILE, KEYS_FILE, LOCAL_DATA, readJsonObject } from "./node_directory.ts";
+import { CONFIG_FILE, KEYS_FILE, LOCAL_DATA, readJsonObject, serveCommand } from "./node_directory.ts";
 
 export async function systemProblems(machine: Machine, source: string): Promise<string[]> {
-  const instead = `run the node with: cd ${shellQuote(source)} && walraft serve --config ${CONFIG_FILE}`;
+  const instead = `run the node with: ${serveCommand(source)}`;
   if (!existsSync(`${machine.root}/run/systemd/system`)) {
     return [`This machine does not run systemd; ${instead}`];
   }
@@ -42,7 +42,7 @@ export function hasData(directory: string | undefined): boolean {
 
 /** @param unit the installed unit, which may have been set up by hand */
 export function dataProblems(node: InstalledNode, unit: string): string[] {
-  const { source, configDirectory, certificateName, service: { node: { dataDirectory } } } = node;
+  const { source, configDirectory, service: { node: { dataDirectory } } } = node;
   const installed = readJsonObject(join(configDirectory, CONFIG_FILE));
   const previous = (option: string): string | undefined => {
     const [, quoted, bare] = new RegExp(`"--${option}=([^"]+)"| --${option}[= ](\\S+)`).exec(unit) ?? [];
@@ -56,12 +56,29 @@ export function dataProblems(node: InstalledNode, unit: string): string[] {
       `${abandoned} holds a node's data, but the service would use ${dataDirectory}; stop that node, and move its data`,
     ];
   }
-  const certificate = readIfExists(join(previous("raft-tls") ?? configDirectory, "cert.pem"));
-  const owner = parseAll(certificate ?? "")[0]?.toLegacyObject().subject?.CN;
-  if (!hasData(dataDirectory) || owner === undefined || owner === certificateName) return [];
+  return hasData(dataDirectory) ? identityProblems(node, previous("raft-tls") ?? configDirectory) : [];
+}
+
+/** Checks that the installed credentials belong to the same node of the same cluster. */
+function identityProblems(node: InstalledNode, tlsDirectory: string): string[] {
+  const { source, files, certificateName, service: { node: { dataDirectory, raftTls } } } = node;
+  const installed = (name: string): X509Certificate[] =>
+    parseAll(readIfExists(join(tlsDirectory, name)) ?? "");
+  const owner = installed("cert.pem")[0]?.toLegacyObject().subject?.CN;
+  if (owner === undefined) return [];
+  if (owner !== certificateName || raftTls === undefined) {
+    return [
+      `${dataDirectory} holds the data of ${owner}, but ${source} is for another node; ` +
+      `install ${owner} here, or stop it and move its data away`,
+    ];
+  }
+  // Every cluster has the same node names. Each step of a CA rotation keeps one CA.
+  const next = parseAll(files.get(raftTls.authority) ?? readIfExists(raftTls.authority) ?? "");
+  const current = installed("ca.pem");
+  if (current.length === 0 || current.some(({ raw }) => next.some((each) => each.raw.equals(raw)))) return [];
   return [
-    `${dataDirectory} holds the data of ${owner}, but ${source} is for another node; ` +
-    `install ${owner} here, or stop it and move its data away`,
+    `${dataDirectory} holds a node's data, but ${source} has a different CA, so it may be for another cluster; ` +
+    "install this cluster's directory, or to rotate the CA, put both CAs in its ca.pem",
   ];
 }
 

@@ -98,6 +98,8 @@ Deno.test("install never separates a node from its data, even with --replace", a
   await machine.install();
   machine.write("var/lib/walraft/node.json", "data");
   await machine.assertRejected(/holds the data of node-1/, { dir: "prod/node-2", replace: true });
+  await runCommand("init", `${machine.root}/staging`, "--host", "127.0.0.1");
+  await machine.assertRejected(/may be for another cluster/, { dir: "staging/node-1", replace: true });
   machine.edit(CONFIG, { data: `${machine.root}/elsewhere` });
   await machine.assertRejected(/lib\/walraft holds a node's data/, { replace: true });
   machine.write("by hand/node.json", "data");

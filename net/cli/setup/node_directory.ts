@@ -1,8 +1,10 @@
 /** The layout of a node's directory, which `init` writes and `install` reads. */
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { SERVE_OPTIONS } from "../../options/node/read_serve_options.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import { readIfExists } from "../certs/placed_files.ts";
 
 export const CONFIG_FILE = "walraft.json";
@@ -50,4 +52,11 @@ export function withFilesIn(directory: string, config: Config): Config {
     ...config,
     ...Object.fromEntries(names.map((name) => [name, resolve(directory, config[name] as string)])),
   };
+}
+
+/** Returns the shell command that runs a node without systemd, which would otherwise read the bucket's keys. */
+export function serveCommand(directory: string): string {
+  const serve = `walraft serve --config ${CONFIG_FILE}`;
+  const hasKeys = existsSync(join(directory, KEYS_FILE));
+  return `cd ${shellQuote(directory)} && ${hasKeys ? `(set -a; . ./${KEYS_FILE}; exec ${serve})` : serve}`;
 }

@@ -16,7 +16,7 @@ import {
   planInit,
   type PlannedNode,
 } from "./init_plan.ts";
-import { CONFIG_FILE, jsonText, KEYS_FILE, readJsonObject } from "./node_directory.ts";
+import { CONFIG_FILE, jsonText, KEYS_FILE, readJsonObject, serveCommand } from "./node_directory.ts";
 
 type Outcome = "created" | "updated" | "unchanged";
 
@@ -111,7 +111,7 @@ function nextSteps(
     ["If an updated node is already installed, install it again with --replace."],
     [
       "Or run a node without systemd or root:",
-      `cd ${shellQuote(nodes[0]!.directory)} && walraft serve --config ${CONFIG_FILE}`,
+      serveCommand(nodes[0]!.directory),
     ],
     [
       "When all nodes are running, connect:",

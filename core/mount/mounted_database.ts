@@ -35,14 +35,18 @@ export class MountedDatabase implements MountedFile {
   /** Creates a side file that does not exist. The caller closes its storage once it is deleted and unused. */
   create(side: Side, storeMapped: StoreMapped): SideFile {
     const sides = this.#sides;
-    const storage = this.#disk.open();
     switch (side) {
       case "journal":
-        return sides.journal = new JournalFile(storage, this.#file, () => this.#isExclusive);
+        return sides.journal = new JournalFile(this.#disk.open(), this.#file, () => this.#isExclusive);
       case "wal":
-        return sides.wal = new WalFile(storage, this.remote, this.#file, () => sides.shm?.noteCommit());
+        return sides.wal = new WalFile(
+          this.#disk.open(),
+          this.remote,
+          this.#file,
+          () => sides.shm?.noteCommit(),
+        );
       case "shm":
-        return sides.shm = new WalIndexFile(storage, storeMapped);
+        return sides.shm = new WalIndexFile(storeMapped);
     }
   }
 

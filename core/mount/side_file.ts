@@ -17,11 +17,13 @@ export interface MountedFile {
 /** An operation that would destroy or bypass a mounted database. The message gives the reason and a fix. */
 export class NotPermitted extends Error {}
 
+export type Storage = Omit<DiskFile, "sync">;
+
 /** A file that SQLite keeps next to a database. It is temporary, because the cluster has every commit. */
 export abstract class SideFile implements MountedFile {
   readonly locks: RangeLocks = new RangeLocks();
 
-  constructor(readonly storage: DiskFile) {}
+  constructor(readonly storage: Storage) {}
 
   get size(): number {
     return this.storage.size();

@@ -135,11 +135,19 @@ Deno.test("WalIndexFile: forces a recovery only if a writer dies after its commi
 });
 
 Deno.test("WalFile: a checkpoint that misses the newest commit does not permit a restart", async () => {
-  const { cluster, pager, wal, pageCount } = await withEmptyWal();
+  const { pager, wal, pageCount } = await withEmptyWal();
   for (const frame of [0, 1]) await pager.writeFrame(frame, 5, pageCount, pageOf(frame));
   await pager.database.write(4 * PAGE_BYTES, pageOf(0));
   throws(() => wal.truncate(0), /no checkpoint has copied/);
+});
+
+Deno.test("WalIndexFile: works on a full disk, and a truncation discards its content", async () => {
+  const { cluster, pager } = await withEmptyWal();
   cluster.disk.failsWrite = () => true;
-  await pager.side("shm").write(4_095, new Uint8Array(1));
-  strictEqual(pager.side("shm").size, 4_096, "a full disk does not make SQLite miss a commit");
+  const index = pager.side("shm");
+  await index.write(0, pageOf(1));
+  await index.truncate(3);
+  await index.write(4, Uint8Array.of(2));
+  deepStrictEqual(await index.read(0, 100), Uint8Array.of(1, 1, 1, 0, 2));
+  throws(() => index.truncate(2 ** 40), /would exceed/);
 });

@@ -1,5 +1,5 @@
 import type { MaybePromise } from "../base/async/maybe_promise.ts";
-import type { DiskFile } from "../base/ports.ts";
+import { MemoryStorage } from "./memory_storage.ts";
 import type { RangeLock } from "./range_locks.ts";
 import { SideFile } from "./side_file.ts";
 
@@ -17,19 +17,13 @@ export class WalIndexFile extends SideFile {
   /** The write lock under which the last transaction committed. */
   #writer: RangeLock | undefined;
 
-  constructor(storage: DiskFile, storeMapped: StoreMapped) {
-    super(storage);
+  constructor(storeMapped: StoreMapped) {
+    super(new MemoryStorage());
     this.#storeMapped = storeMapped;
   }
 
   get isCheckpointing(): boolean {
     return this.locks.writerAt(CHECKPOINT_LOCK) !== undefined;
-  }
-
-  /** SQLite extends the index after a commit point, by writing single zeros. That must work on a full disk. */
-  override write(at: number, bytes: Uint8Array): MaybePromise<void> {
-    const isExtension = at >= this.size && bytes.length === 1 && bytes[0] === 0;
-    return isExtension ? this.truncate(at + 1) : super.write(at, bytes);
   }
 
   /** Call when the cluster has accepted a commit. */

@@ -114,12 +114,7 @@ export class Accounts {
       await this.#apply(statement, changes, warn);
     } finally {
       // A cluster that was missed matters more than an error about a later account, and may be its cause.
-      const older = changes.finish().join(", ");
-      if (older !== "") {
-        warn(
-          `The statement does not change clusters that run 0.8.0 or earlier; also run it in the fleet's other clusters (${older})`,
-        );
-      }
+      for (const message of changes.finish()) warn(message);
     }
     return undefined;
   }

@@ -31,7 +31,7 @@ export interface AccountChanges {
   update(id: string, change: (account: KeptToken) => KeptToken): Promise<void>;
   setPassword(id: string, password: string): Promise<void>;
   /**
-   * Returns the clusters that were skipped because they run release 0.8.
+   * Returns warnings about the clusters that were skipped because they run release 0.8 or lack the account.
    * @throws NodeError if any other cluster was missed
    */
   finish(): string[];

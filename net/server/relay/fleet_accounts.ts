@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { accountDifferences, type TokenRow } from "../../../core/base/tables/token_table.ts";
-import { type FleetView, otherClusters } from "../../../core/service/fleet.ts";
+import { type FleetView, otherClusters, ownState } from "../../../core/service/fleet.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { AccountChanges } from "../access/fleet_access.ts";
 import { digestOf, type KeptToken, sha256, type Tokens, toToken, toTokenRow } from "../access/tokens.ts";
@@ -27,6 +27,8 @@ const SWAPS_MAX = 100;
 export class FleetAccounts implements AccountChanges {
   readonly #deps: FleetAccountsDeps;
   readonly #own: string;
+  readonly #hasLeft: boolean;
+  readonly #warnings = new Set<string>();
   readonly #missed = new Map<string, unknown>();
   readonly #older = new Set<string>();
   #others: readonly string[];
@@ -35,6 +37,7 @@ export class FleetAccounts implements AccountChanges {
   constructor(view: FleetView, deps: FleetAccountsDeps) {
     this.#deps = deps;
     this.#own = view.cluster;
+    this.#hasLeft = ownState(view) === "left";
     this.#others = otherClusters(view);
   }
 
@@ -50,8 +53,8 @@ export class FleetAccounts implements AccountChanges {
     const rows = existing(copies);
     const hasOtherPassword = ({ digest }: KeptToken): boolean =>
       hasPassword && digest.toHex() !== account.digest.toHex();
+    const row = toTokenRow({ ...account, createdMs: clock.wallMs() });
     if (rows.length === 0) {
-      const row = toTokenRow({ ...account, createdMs: clock.wallMs() });
       if (!await tokens.swapAccount(null, row)) return false;
       await this.#apply(id, new Map([...copies, [this.#own, row]]), row, (copy) => {
         if (hasOtherPassword(copy)) {
@@ -65,7 +68,8 @@ export class FleetAccounts implements AccountChanges {
     const isUnfinished = rows.length < copies.size || this.#missed.size > 0;
     const isRepeated = own && toToken(own).note.endsWith(COPIED);
     if (rows.map(toToken).some(hasOtherPassword) || !(isUnfinished || isRepeated)) return false;
-    const model = this.#modelOf(copies);
+    // The statement's own row has no privileges, so it cannot restore a revoked one.
+    const model = this.#missed.size > 0 ? undefined : this.#modelOf(copies) ?? row;
     await this.#apply(id, copies, model, (copy) => copy);
     return Boolean(own ?? model);
   }
@@ -94,7 +98,13 @@ export class FleetAccounts implements AccountChanges {
   }
 
   finish(): string[] {
-    if (this.#missed.size === 0) return [...this.#older].sort();
+    if (this.#older.size > 0) {
+      const older = [...this.#older].sort().join(", ");
+      this.#warnings.add(
+        `The statement does not change clusters that run 0.8.0 or earlier; also run it in the fleet's other clusters (${older})`,
+      );
+    }
+    if (this.#missed.size === 0) return [...this.#warnings].sort();
     const message = `Cannot change the user in ${missedText(this.#missed)}`;
     throw new NodeError(
       "fleet_unavailable",
@@ -104,8 +114,11 @@ export class FleetAccounts implements AccountChanges {
 
   /** Returns the copy for the clusters that lack the account, unless that would be a choice between copies. */
   #modelOf(copies: Copies, change: Change = (account) => account): TokenRow | undefined {
-    if (this.#missed.size > 0 || this.#deps.client.role !== "admin") return undefined;
-    const rows = existing(copies).map((row) => toTokenRow(change(toToken(row))));
+    if (this.#missed.size + this.#older.size > 0 || this.#deps.client.role !== "admin") return undefined;
+    const current = new Map(copies);
+    // A cluster that has left no longer receives the fleet's revocations.
+    if (this.#hasLeft) current.delete(this.#own);
+    const rows = existing(current).map((row) => toTokenRow(change(toToken(row))));
     return accountDifferences(rows).length === 0 ? rows[0] : undefined;
   }
 
@@ -116,9 +129,13 @@ export class FleetAccounts implements AccountChanges {
         const after = before === null
           ? model && this.#copyFor(cluster, model)
           : toTokenRow(change(toToken(before)));
-        if (after === undefined || (before !== null && accountDifferences([before, after]).length === 0)) {
+        if (after === undefined) {
+          this.#warnings.add(
+            `The statement skipped cluster ${cluster}, which lacks user ${id}; run CREATE USER and GRANT again to add it`,
+          );
           return;
         }
+        if (before !== null && accountDifferences([before, after]).length === 0) return;
         if (await this.#swap(cluster, before, after)) return;
         before = await this.#read(cluster, id);
         if (before === null) {

@@ -84,8 +84,8 @@ Deno.test("a statement changes each differing copy, and spreads neither those no
   await a.run(CREATE, "GRANT ALL ON x.* TO app");
   await fleet.execute("a", "_walraft", "DELETE FROM tokens");
   await fleet.execute("b", "_walraft", "UPDATE tokens SET grants = '[]'");
-  await a.expect(CREATE, 1396);
-  await a.run("GRANT ALL ON y.* TO app");
+  await a.expect("GRANT ALL ON y.* TO app", "ok", 1);
+  match(String(await a.query("SHOW WARNINGS")), /skipped cluster a, which lacks user app@%/);
   equal(await grants(fixture), "-,y,xy");
   fixture.cut("b");
   await a.expect("GRANT ALL ON y.* TO app", 1205);
@@ -158,4 +158,38 @@ Deno.test("a user that exists in only one cluster can change its password", asyn
   await fixture.fleet.execute("b", "_walraft", "DELETE FROM tokens");
   await (await fixture.mysql("a", "app@%", "pw")).run("SET PASSWORD = 'new'");
   equal(await grants(fixture), ",-");
+});
+
+Deno.test("privileges are not copied while an older cluster may have revoked them", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1, c: 1 });
+  const a = await fixture.mysql("a");
+  await a.run(CREATE, "GRANT ALL ON x.* TO app");
+  await fixture.fleet.execute("b", "_walraft", "UPDATE tokens SET grants = '[]'");
+  await fixture.fleet.execute("c", "_walraft", "DELETE FROM tokens");
+  fixture.treatAsOlder("a", "b");
+  await a.run("GRANT ALL ON y.* TO app");
+  equal(await grants(fixture), "xy,,-");
+});
+
+Deno.test("a departed cluster's copy of a user never spreads", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1 });
+  const { fleet } = fixture;
+  const a = await fixture.mysql("a");
+  await a.run(CREATE, "GRANT ALL ON x.* TO app");
+  await fleet.finish(fleet.steps("a")("leave", { cluster: "a" }));
+  await fleet.execute("b", "_walraft", "DELETE FROM tokens");
+  await a.run("GRANT ALL ON y.* TO app");
+  equal(await grants(fixture), "xy,-");
+  await a.run(CREATE);
+  equal(await grants(fixture), "xy,");
+});
+
+Deno.test("CREATE USER adds a copy without privileges if the existing copies differ", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1, c: 1 });
+  const c = await fixture.mysql("c");
+  await c.run(CREATE, "GRANT ALL ON x.* TO app");
+  await fixture.fleet.execute("b", "_walraft", "UPDATE tokens SET grants = '[]'");
+  await fixture.fleet.execute("c", "_walraft", "DELETE FROM tokens");
+  await c.run(CREATE, "GRANT ALL ON y.* TO app");
+  equal(await grants(fixture), "xy,y,y");
 });

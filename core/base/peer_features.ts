@@ -36,6 +36,8 @@ export const PEER_FEATURES = {
   text_order: { since: 11, downgrade: "MySQL sorts and ranges ignore a column's declared text order." },
   omitted_responses: { since: 11, downgrade: "A retry whose response was not stored fails as a mismatch." },
   statement_options: { since: 12, downgrade: "The node sends and receives options as SQL comments." },
+  /** `fleet_describe_moved`. A node falls back to `fleet_moved` if its leader lacks the call. */
+  described_moves: { since: 12, downgrade: "A fleet's listing makes a request for each dropped database." },
   mounts: {
     since: 12,
     downgrade: "The node ignores mount leases, and writes to externally written databases.",

@@ -391,6 +391,27 @@ const CALL_WITH_OPTIONS = golden(
   (frame) => decodeBody(decodeRequest(frame).body),
 );
 
+const MOVED_NAMES = [{ name: "t1", epoch: 1, to: "b" }, { name: "t2", epoch: 2, vacant: true }];
+const DESCRIBED_MOVES = [
+  golden(
+    "fleet_describe_moved",
+    { timeoutMs: 250, request: { prefix: "t", after: "t0", limit: 2 }, hasOptions: true },
+    ({ request, timeoutMs }) =>
+      encodeRequest({
+        id: 305,
+        method: "fleet_describe_moved",
+        body: encodeCall<"fleet_describe_moved">(request, timeoutMs, true),
+      }),
+    (frame) => decodeBody(decodeRequest(frame).body),
+  ),
+  golden(
+    "moved_names",
+    { id: 305, kind: "response", body: MOVED_NAMES },
+    ({ id, body }) => encodeResponse(id, encode(body)),
+    decodeWithBody,
+  ),
+];
+
 const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v1/wire_opening.hex": OPENING,
   "v1/wire_messages.hex": messagesOf(1),
@@ -406,7 +427,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v9/wire_statistics.hex": STATISTICS,
   "v9/wire_calls.hex": [GOODBYE],
   "v9/wire_messages.hex": PATCH_MESSAGES,
-  "v12/wire_calls.hex": [CALL_WITH_OPTIONS],
+  "v12/wire_calls.hex": [CALL_WITH_OPTIONS, ...DESCRIBED_MOVES],
 };
 
 const urlOf = (file: string) => new URL(file, import.meta.url);

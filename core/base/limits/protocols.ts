@@ -10,7 +10,7 @@ export const PROTOCOL_LIMITS = {
   preparedStatementsMax: 16_382,
   /**
    * Maximum number of databases that a MySQL schema query reads, at a few milliseconds each. If there are
-   * more, it reads only the current database.
+   * more, it reads only the named databases or the current one. A fleet has no such limit.
    */
   mysqlSchemaDatabasesMax: 200,
   /** Maximum total length of the prepared statements of one connection, which are held in memory. */

@@ -7,6 +7,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { may, mayCallSome, type Principal } from "../../common/principal.ts";
 import { isVisible } from "../access/fleet_access.ts";
+import { isAccount, principalOf, type Tokens, toToken } from "../access/tokens.ts";
 import { namePage } from "./cluster_calls.ts";
 import { isRejection, missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
 import type { NamePage } from "./relay_protocol.ts";
@@ -15,6 +16,7 @@ interface CatalogDeps {
   /** The node as the client uses it. */
   readonly node: NodeService;
   readonly clusters: Pick<OtherClusters, "call">;
+  readonly tokens: Pick<Tokens, "accountRow">;
   readonly client: Principal;
 }
 
@@ -62,12 +64,11 @@ export async function listFleetNames(deps: CatalogDeps): Promise<string[] | unde
 }
 
 /** Returns the names that the client may see by the grants of both clusters. */
-async function pageOf(cluster: string, after: string, { clusters, client }: CatalogDeps): Promise<NamePage> {
-  // The client's statements reach only this cluster's settings database.
-  const isGranted = (name: string): boolean =>
-    name !== SETTINGS_DATABASE &&
-    (client.role === "monitor" || may(client, "read", name) || mayCallSome(client, name));
-  const { names, moved, next } = await clusters.call(cluster, "list", { after }, client.credential).catch(
+async function pageOf(cluster: string, after: string, deps: CatalogDeps): Promise<NamePage> {
+  const { clusters, client } = deps;
+  const isGranted = (name: string): boolean => maySee(client, name);
+  const { names, moved, next } = await clusters.call(cluster, "list", { after }, client.credential).then(
+    async (page) => await pageOfDifferingAccount(cluster, after, deps) ?? page,
     async (error) => {
       if (!isRejection(error)) throw error;
       // An account from release 0.8 need not exist in a cluster that has none of its databases.
@@ -77,6 +78,42 @@ async function pageOf(cluster: string, after: string, { clusters, client }: Cata
     },
   );
   return { names: names.filter(isGranted), moved: moved.filter(({ name }) => isGranted(name)), next };
+}
+
+/**
+ * Returns the page if the client is a MySQL account that has other privileges in that cluster.
+ * @throws Error if those privileges hide a database that this cluster grants
+ */
+async function pageOfDifferingAccount(
+  cluster: string,
+  after: string,
+  { clusters, client, tokens }: CatalogDeps,
+): Promise<NamePage | undefined> {
+  const { credential } = client;
+  if (credential?.kind !== "password" || !isAccount(credential.id)) return undefined;
+  const row = await clusters.call(cluster, "account", { id: credential.id });
+  if (row === null) return undefined;
+  const copy = principalOf(toToken(row));
+  if (copy.role === client.role && JSON.stringify(copy.grants) === JSON.stringify(client.grants)) {
+    return undefined;
+  }
+  const page = await clusters.call(cluster, "list", { after });
+  const hidden = page.names.filter((name) => maySee(client, name) && !maySee(copy, name));
+  // A connection keeps the privileges that it had at login, even after a REVOKE in every cluster.
+  const ownRow = await tokens.accountRow(credential.id);
+  const own = ownRow && principalOf(toToken(ownRow));
+  if (own !== null && hidden.some((name) => maySee(own, name))) {
+    throw new Error(
+      `user ${credential.id} has fewer privileges there; run the intended GRANT or REVOKE again`,
+    );
+  }
+  return { ...page, names: page.names.filter((name) => maySee(copy, name)) };
+}
+
+function maySee(client: Principal, name: string): boolean {
+  // The client's statements reach only this cluster's settings database.
+  return name !== SETTINGS_DATABASE &&
+    (client.role === "monitor" || may(client, "read", name) || mayCallSome(client, name));
 }
 
 /** @throws NodeError if two clusters list a name that has never moved */

@@ -27,6 +27,9 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
     `${SCHEMATA} WHERE NOT SCHEMA_NAME = 'x'`,
     `${SCHEMATA} WHERE (1 AND SCHEMA_NAME = 'x') IS FALSE`,
     `${SCHEMATA} WHERE SCHEMA_NAME IN ('x', SCHEMA_NAME)`,
+    `${TABLES} OR TABLE_SCHEMA = 'in_a'`,
+    `${TABLES} AND (TABLE_SCHEMA = 'in_a' OR (TABLE_NAME = 't'))`,
+    `${TABLES} AND TABLE_SCHEMA = 'in_a' UNION ${TABLES}`,
   ];
   for (const sql of listings) await a.expect(sql, "in_a|in_b|in_c", 0);
   fixture.cut("c");
@@ -38,8 +41,17 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
     `${SCHEMATA} s WHERE s.SCHEMA_NAME IN ('in_b', 'none', 'no name') ORDER BY 1`,
     `${TABLES} AND TABLE_SCHEMA = 'in_b'`,
     `${TABLES} AND TABLE_SCHEMA LIKE 'in_b'`,
+    `${TABLES} AND TABLE_SCHEMA = COALESCE(NULL, DATABASE())`,
+    `${TABLES} AND TABLE_SCHEMA = IFNULL('in_b', 'in_c')`,
+    `${SCHEMATA} WHERE SCHEMA_NAME = IFNULL(NULL, DATABASE())`,
+    `${TABLES} AND (ISNULL(DATABASE()) OR (TABLE_SCHEMA = DATABASE()))`,
+    `${TABLES} AND (TABLE_SCHEMA = 'in_b' OR 'none' = TABLE_SCHEMA)`,
+    `${TABLES} AND TABLE_SCHEMA = 'in_b' AND (TABLE_TYPE = 'VIEW' OR TABLE_NAME = 't')`,
+    `${TABLES} AND TABLE_SCHEMA = 'in_b' ORDER BY TABLE_NAME = 't' OR TABLE_NAME = 'u'`,
   ];
-  for (const sql of named) await a.expect(sql, "in_b", 0);
+  const inB = await fixture.mysql("a");
+  await inB.run("USE in_b");
+  for (const sql of named) await (sql.includes("DATABASE()") ? inB : a).expect(sql, "in_b", 0);
   await fixture.fleet.execute("b", "mysql", "CREATE TABLE own (n)");
   await a.expect("SHOW TABLES FROM mysql", "own");
   match(String(await a.query("SHOW CREATE DATABASE mysql")), /CREATE DATABASE `mysql`/);
@@ -52,7 +64,7 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
   await a.expect(LIST, "in_a", 1);
 });
 
-Deno.test("a MySQL listing has the databases that both clusters grant", async () => {
+Deno.test("a MySQL listing fails if an owner hides a database that the client's cluster grants", async () => {
   await using fixture = await start();
   const { fleet } = fixture;
   await (await fixture.mysql("a")).run(
@@ -67,7 +79,19 @@ Deno.test("a MySQL listing has the databases that both clusters grant", async ()
     await session.expect(`USE ${user === "exact" ? "in_b" : "in_a"}; SHOW DATABASES`, outcome);
   };
   await (await fixture.mysql("a")).expect("SHOW DATABASES", "_walraft|in_a|in_b|in_c");
-  await expect("wide", "in_a|in_c");
+  await expect("wide", 1205);
+  const onlyB = JSON.stringify([{ database: "in_b", right: "read" }]);
+  await fleet.execute("b", "_walraft", `UPDATE tokens SET grants = '${onlyB}' WHERE id = 'wide@%'`);
+  await expect("wide", "in_a|in_b|in_c");
+  await (await fixture.mysql("a")).run(
+    "GRANT SELECT ON in_a.* TO two IDENTIFIED BY 'pw'",
+    "GRANT SELECT ON in_b.* TO two",
+  );
+  await fleet.execute("b", "_walraft", "UPDATE tokens SET grants = '[]' WHERE id = 'two@%'");
+  await expect("two", 1205);
+  const connected = await fixture.mysql("a", "two@%", "pw");
+  await (await fixture.mysql("a")).run("REVOKE SELECT ON in_b.* FROM two");
+  await connected.expect("USE in_a; SHOW DATABASES", "in_a");
   await fleet.execute("c", "_walraft", "DELETE FROM tokens");
   await expect("wide", 1205);
   await expect("near", "in_a");

@@ -55,7 +55,8 @@ export class Relay implements ClientRelay {
     const { node, clock, routes } = this.#deps;
     const { clusters } = this;
     return {
-      listDatabases: () => listFleetNames({ node: access.nodeFor(client), clusters, client }),
+      listDatabases: () =>
+        listFleetNames({ node: access.nodeFor(client), clusters, client, tokens: access.tokens }),
       logIndexes: () => this.#logIndexes(),
       clusterOf: (database) => routes.of(database)?.cluster,
       async changeAccounts() {

@@ -5,8 +5,7 @@ import { type Fleet, otherClusters, ownState } from "../../../../core/service/fl
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Principal } from "../../../common/principal.ts";
 import { type FleetAccess, isVisible } from "../../../server/access/fleet_access.ts";
-import { MysqlFailure } from "../failure.ts";
-import { comparedSchemas, schemasOf, schemataOf } from "../sql/schema_condition.ts";
+import { comparedSchemas, hasOpenBranch, schemasOf, schemataOf } from "../sql/schema_condition.ts";
 import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Warning } from "../values/assignment.ts";
 import { DATABASE_DEFAULT, NO_DATABASE } from "./default_database.ts";
@@ -23,20 +22,26 @@ export interface CatalogQuery {
   readonly parameters: readonly SqlParameter[];
   /** The databases in which the query may run. */
   readonly used: readonly string[];
-  /** Whether it reads the schema of every database that its conditions allow. */
+  /** Whether it asks for the schema of every database that its conditions allow. */
   readonly readsEach: boolean;
+  /** Whether it also reads the client's tables, which confines it to one database. */
+  readonly isJoin: boolean;
 }
 
 export interface Catalog {
   /** The databases that the query can match, and possibly others, in order. */
   readonly databases: readonly string[];
-  /** The maximum number of databases whose schemas the query may read. */
+  /** The maximum number of databases whose schemas the query may read without naming them. */
   readonly readsMax: number;
   readonly warnings?: readonly Warning[];
 }
 
 /** Beyond this many names, a listing is cheaper than asking each name's owner. */
 const NAMED_MAX = 16;
+const JOIN_WARNING: Warning = {
+  code: 1105,
+  message: "In a join with your tables, information_schema covers only their database",
+};
 
 /** Lists this cluster's databases. A cluster that has left its fleet has none. */
 export async function ownDatabases(node: CatalogDeps["node"]): Promise<string[]> {
@@ -54,45 +59,34 @@ export async function catalogFor(
   const others = otherClusters(view);
   const readsMax = LIMITS.mysqlSchemaDatabasesMax;
   if (others.length === 0 && !view?.isRestoring && !view?.hasLost) return { databases: own, readsMax };
-  const { text, parameters, readsEach, used } = query;
+  const { text, parameters, readsEach, isJoin, used } = query;
   const known = new KnownNames(node, own);
   const schemata = schemataOf(text, parameters);
   const compared = comparedSchemas(text, parameters).map(({ value }) => value);
   const hasNamed = await known.tryLookUp([...schemata ?? [], ...compared]);
-  const readsAll = readsEach &&
-    schemasOf(text, parameters, [...known.databases, ...SYSTEM_SCHEMAS]) === undefined;
+  const isOpen = readsEach &&
+    (schemasOf(text, parameters, [...known.databases, ...SYSTEM_SCHEMAS]) === undefined ||
+      hasOpenBranch(text, parameters));
   const granted = exactGrants(principal);
-  const isComplete = (hasNamed && schemata !== undefined && !readsAll) ||
-    (granted !== undefined && await known.tryLookUp(granted));
+  const isComplete = (hasNamed && schemata !== undefined && (!isOpen || isJoin)) ||
+    (granted !== undefined && await known.tryLookUp(granted) &&
+      !granted.some((name) => known.denied.has(name)));
+  const complete = { readsMax: Infinity, ...isOpen && isJoin && { warnings: [JOIN_WARNING] } };
   const all = isComplete ? undefined : await fleet?.listDatabases();
-  if (all !== undefined) {
-    const catalog = { databases: all, readsMax: readsMax * (others.length + 1) };
-    return readsAll && all.length > catalog.readsMax ? tooLarge(catalog, own.length) : catalog;
-  }
+  if (all !== undefined) return { ...complete, databases: all };
   await known.lookUp(used, isUsable);
-  const catalog = { databases: [...known.databases].sort(), readsMax };
-  if (isComplete) return catalog;
+  const databases = [...known.databases].sort();
+  if (isComplete) return { ...complete, databases };
   const message = `The result covers only cluster ${view!.cluster}; ` +
     `the fleet's other databases are in ${others.join(", ")}`;
-  return { ...catalog, warnings: [{ code: 1105, message }] };
-}
-
-/** If this cluster alone has too many databases, a query reads only the current one, as outside a fleet. */
-function tooLarge(catalog: Catalog, ownCount: number): Catalog {
-  const problem = `the fleet has ${catalog.databases.length} databases, and a query reads at most ` +
-    `${catalog.readsMax}; add TABLE_SCHEMA = 'name'`;
-  if (ownCount <= LIMITS.mysqlSchemaDatabasesMax) {
-    throw new MysqlFailure(1104, "42000", `Cannot read every schema: ${problem}`);
-  }
-  return {
-    ...catalog,
-    warnings: [{ code: 1105, message: `The result covers only the current database: ${problem}` }],
-  };
+  return { databases, readsMax, warnings: [{ code: 1105, message }] };
 }
 
 /** The names whose owners one query has asked. */
 class KnownNames {
   readonly databases: Set<string>;
+  /** The names that the client may not see. Only a listing shows whether they exist. */
+  readonly denied = new Set<string>();
   readonly #missing = new Set([NO_DATABASE]);
   readonly #node: Databases;
 
@@ -117,12 +111,21 @@ class KnownNames {
     await Promise.all(
       this.#unknown(names).map(async (name) => {
         // A real database can have a system schema's name, but the schema must not depend on the fleet.
-        const isFound = await exists(this.#node, name).catch((error) =>
+        const isFound = await exists(this, name).catch((error) =>
           !isSystemSchema(name) && Promise.reject(error)
         );
         (isFound ? this.databases : this.#missing).add(name);
       }),
     );
+  }
+
+  async describeDatabase(name: string): ReturnType<Databases["describeDatabase"]> {
+    try {
+      return await this.#node.describeDatabase(name);
+    } catch (error) {
+      if (error instanceof NodeError && error.code === "forbidden") this.denied.add(name);
+      throw error;
+    }
   }
 
   #unknown(names: readonly string[]): string[] {

@@ -1,3 +1,4 @@
+import { forEachConcurrently } from "../../../../core/base/async/concurrently.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { AS_ROWS, toRows } from "../../../../core/base/settings.ts";
@@ -5,7 +6,7 @@ import type { Sql } from "../../../../core/service/sql.ts";
 import type { Cluster } from "../../../../core/service/cluster.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Accounts } from "../accounts.ts";
-import { unsupported } from "../failure.ts";
+import { MysqlFailure, unsupported } from "../failure.ts";
 import {
   asksForSchema,
   asMysqlReads,
@@ -13,7 +14,7 @@ import {
   type SchemaFacts,
   withSchema,
 } from "../sql/information_schema.ts";
-import { onlyTableOf, schemasOf } from "../sql/schema_condition.ts";
+import { hasOpenBranch, onlyTableOf, schemasOf } from "../sql/schema_condition.ts";
 import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Variables } from "../sql/settings.ts";
 import { shown } from "../sql/show.ts";
@@ -48,6 +49,8 @@ interface SchemaBrowserOptions extends CatalogDeps {
 const ASKS_FOR_SIZES = /TABLE_ROWS|DATA_FREE|(?:ROW|DATA|INDEX)_LENGTH|(?<!\()\*/i;
 /** Matches the name or pattern in SHOW TABLE STATUS, which some tools run for each table. */
 const STATUS_FILTER = /\) WHERE\s+`?Name`?\s*(?:=|LIKE)\s*'([^']*)'(?: ESCAPE '\\')?$/i;
+/** Overlaps the round trips to other clusters without filling a node's query queue. */
+const CONCURRENT_READS_MAX = 8;
 
 /** Translates requests for schema and server metadata into SQLite queries. */
 export class SchemaBrowser {
@@ -69,7 +72,8 @@ export class SchemaBrowser {
       text: show?.text ?? text,
       parameters,
       used: [database, show?.database ?? database],
-      readsEach: show === undefined && !namesTables && databaseTablesIn(text).length > 0,
+      readsEach: show === undefined && databaseTablesIn(text).length > 0,
+      isJoin: Boolean(namesTables),
     };
     return catalogFor(needs, this.#options).then(async ({ warnings, ...catalog }) => ({
       ...await this.#query(statement, show, parameters, client, catalog),
@@ -121,8 +125,9 @@ export class SchemaBrowser {
       throw unsupported(`Querying tables in ${current} together with the schema of ${about}`);
     }
     const query = asMysqlReads(text);
-    const { length: count } = named ?? databases;
-    const isAboutSeveral = !namesTables && count > 1 && count <= readsMax;
+    const readsAll = databases.length <= readsMax && (named === undefined || hasOpenBranch(text, parameters));
+    const from = readsAll ? databases : named ?? [];
+    const isAboutSeveral = !namesTables && from.length > 1;
     const tables = isAboutSeveral ? databaseTablesIn(query) : [];
     const all = [...parameters];
     const gathered = new Map<string, string>();
@@ -130,7 +135,7 @@ export class SchemaBrowser {
       const rows = await this.#rowsOfAll(
         table,
         only,
-        named ?? databases,
+        from,
         databases,
         ASKS_FOR_SIZES.test(query),
       );
@@ -196,8 +201,9 @@ export class SchemaBrowser {
   ): Promise<readonly unknown[]> {
     const { node } = this.#options;
     const isFiltered = only !== undefined && table !== "TRIGGERS";
-    const rows: unknown[] = [];
-    for (const database of from) {
+    const rows = new Map<string, readonly unknown[]>();
+    let bytes = 0;
+    const read = async (database: string): Promise<void> => {
       const { text, parameters } = await this.#complete(
         `SELECT * FROM information_schema.${table}${isFiltered ? " WHERE TABLE_NAME = ?1" : ""}`,
         isFiltered ? [only] : [],
@@ -207,15 +213,25 @@ export class SchemaBrowser {
         { only, hasSizes },
       );
       const request = { database, sql: text, parameters, level: "linearizable", ...AS_ROWS } as const;
-      try {
-        const { fields } = await node.query({ ...request, timeoutMs: LIMITS.requestMsDefault });
-        for (const row of toRows(fields.bytes)) rows.push(row);
-      } catch (error) {
+      const { fields } = await node.query({ ...request, timeoutMs: LIMITS.requestMsDefault });
+      rows.set(database, toRows(fields.bytes));
+      // The rows become one parameter.
+      bytes += fields.bytes.length;
+      if (bytes > LIMITS.valueBytesMax) {
+        const problem = `information_schema.${table} exceeds ${LIMITS.valueBytesMax} bytes`;
+        throw new MysqlFailure(
+          1104,
+          "42000",
+          `Cannot read ${from.length} schemas: ${problem}; add TABLE_SCHEMA = 'name'`,
+        );
+      }
+    };
+    await forEachConcurrently(from, CONCURRENT_READS_MAX, (database) =>
+      read(database).catch((error) => {
         // Skip a database that was dropped after it was listed.
         if (!(error instanceof NodeError) || error.code !== "database_not_found") throw error;
-      }
-    }
-    return rows;
+      }));
+    return from.flatMap((database) => rows.get(database) ?? []);
   }
 
   /** Collects only the server facts that the query uses, because some facts must be requested from other nodes. */

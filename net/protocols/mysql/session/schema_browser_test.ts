@@ -39,6 +39,8 @@ Deno.test("if a fleet cannot be listed, a listing warns, and fails if a named da
   for (
     const sql of [
       TABLES,
+      `${TABLES} WHERE TABLE_SCHEMA = 'main' OR TABLE_NAME = 't'`,
+      `${TABLES} LEFT JOIN t ON 0`,
       "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA",
     ]
   ) await a.expect(sql, "main", 1);
@@ -86,7 +88,7 @@ Deno.test("a listing reads a limited number of databases, and never hides a fail
   await a.expect(columns, "main");
 });
 
-Deno.test("a query fails rather than read only some of a large fleet's schemas", async () => {
+Deno.test("a query reads all of a large fleet's schemas", async () => {
   await using sessions = await MysqlSessions.start();
   await sessions.createDatabase("shop");
   const view = { cluster: "west", clusters: [{ name: "west" }, { name: "east" }] } as unknown as FleetView;
@@ -94,13 +96,14 @@ Deno.test("a query fails rather than read only some of a large fleet's schemas",
   sessions.faults.hasFleetStore = () => true;
   const names = [
     "main",
+    ...Array.from({ length: 2 * LIMITS.mysqlSchemaDatabasesMax }, (_, at) => `n${at}`),
     "shop",
-    ...Array.from({ length: 2 * LIMITS.mysqlSchemaDatabasesMax }, (_, at) => `t${at}`),
   ];
   const a = sessions.connect(1, { fleet: { listDatabases: () => Promise.resolve(names) } as never });
-  await a.expect(TABLES, 1104);
+  await a.expect(TABLES, "main|shop", 0);
   await a.expect("SELECT COUNT(*) FROM information_schema.SCHEMATA", String(names.length));
   sessions.faults.listDatabases = () => Promise.resolve(names.map((name) => ({ name }) as never));
-  await a.expect(TABLES, "main", 1);
+  await a.expect(TABLES, "main|shop", 0);
+  await a.expect(`${TABLES} WHERE TABLE_SCHEMA IN ('${names.join("', '")}')`, "main|shop", 0);
   await a.expect(`${TABLES} WHERE TABLE_SCHEMA IN ('main', 'shop')`, "main|shop", 0);
 });

@@ -7,12 +7,15 @@ const TOKEN = /'(?:[^']|'')*'|"[^"]*"|`[^`]*`|\?\d+|[\w$\x80-\uffff]+|[^\s]/g;
 const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
 const COMPARES = /^(?:=|LIKE|IN)$/;
 const ENDS_WHERE = /^(?:GROUP|HAVING|ORDER|LIMIT)$/;
+const STARTS_CLAUSE = /^(?:FROM|JOIN|ON|WHERE|GROUP|HAVING|ORDER|LIMIT)$/;
 /** SQLite compiles each reference to a table separately. With more references, computing all rows once is cheaper. */
 const COPIES_MAX = 4;
 
 interface ComparedSchema {
   readonly value: string;
   readonly isPattern: boolean;
+  /** The position of the schema column among the query's tokens. */
+  readonly at: number;
 }
 
 /**
@@ -35,7 +38,7 @@ export function schemasOf(
 
 /** Returns the strings with which a query compares its schema columns. */
 export function comparedSchemas(text: string, parameters: readonly SqlParameter[]): ComparedSchema[] {
-  const tokens = text.match(TOKEN) ?? [];
+  const tokens = foldedTokens(text, parameters);
   const words = tokens.map(wordOf);
   const tables = new Set(
     words.flatMap((word, at) => word === "INFORMATION_SCHEMA" ? namesAt(words, at) : []),
@@ -52,20 +55,69 @@ export function comparedSchemas(text: string, parameters: readonly SqlParameter[
     for (const token of compared) {
       const value = textOf(token, parameters);
       if (value === undefined) continue;
-      found.push(words[at + 1] === "LIKE" ? likeOperand(value) : { value, isPattern: false });
+      found.push({ at, ...words[at + 1] === "LIKE" ? likeOperand(value) : { value, isPattern: false } });
     }
   }
   return found;
 }
 
-function likeOperand(pattern: string): ComparedSchema {
+/** Whether a branch of an OR or UNION can match databases that `schemasOf` does not return. */
+export function hasOpenBranch(text: string, parameters: readonly SqlParameter[]): boolean {
+  const tokens = foldedTokens(text, parameters);
+  const words = tokens.map(wordOf);
+  const compared = new Set(comparedSchemas(text, parameters).map(({ at }) => at));
+  // Drivers send `? IS NULL OR TABLE_SCHEMA = ?`, whose first branch matches nothing.
+  const isFalse = (at: number): boolean =>
+    words[at + 1] === "IS" && words[at + 2] === "NULL" && textOf(tokens[at]!, parameters) !== undefined;
+  const split = (items: readonly number[], separator: RegExp): number[][] => {
+    const parts: number[][] = [[]];
+    for (const at of items) {
+      if (separator.test(words[at]!)) parts.push([]);
+      else parts.at(-1)!.push(at);
+    }
+    return parts;
+  };
+  const isLimited = (items: readonly number[]): boolean =>
+    split(items, /^UNION$/).every((select) =>
+      split(select, STARTS_CLAUSE).some((clause) =>
+        split(clause, /^OR$/).every((branch) => branch.some((at) => compared.has(at) || isFalse(at)))
+      )
+    );
+  // A closing parenthesis represents its whole group.
+  const groups: number[][] = [[]];
+  for (const [at, token] of tokens.entries()) {
+    if (token === "(") groups.push([]);
+    if (token === ")" && groups.length > 1 && isLimited(groups.pop()!)) compared.add(at);
+    groups.at(-1)!.push(at);
+  }
+  return !isLimited(groups[0]!);
+}
+
+/** Splits a query into tokens, and replaces a COALESCE or IFNULL of two constants with its string result. */
+function foldedTokens(text: string, parameters: readonly SqlParameter[]): string[] {
+  const tokens: string[] = [];
+  for (const token of text.match(TOKEN) ?? []) {
+    tokens.push(token);
+    if (token !== ")") continue;
+    const [name = "", open, first = "", comma, second = ""] = tokens.slice(-6);
+    if (!/^(?:COALESCE|IFNULL)$/i.test(name) || open !== "(" || comma !== ",") continue;
+    const isNull = first.startsWith("?")
+      ? parameters[Number(first.slice(1)) - 1] === null
+      : /^NULL$/i.test(first);
+    const result = isNull ? second : first;
+    if (textOf(result, parameters) !== undefined) tokens.splice(-6, 6, result);
+  }
+  return tokens;
+}
+
+function likeOperand(pattern: string): Omit<ComparedSchema, "at"> {
   const isPattern = /%|(?<!\\)_/.test(pattern);
   return { value: isPattern ? pattern : pattern.replaceAll("\\_", "_"), isPattern };
 }
 
 /** Returns the only names that a query's rows of SCHEMATA can have, or undefined if it may need any row. */
 export function schemataOf(text: string, parameters: readonly SqlParameter[]): string[] | undefined {
-  const tokens = text.match(TOKEN) ?? [];
+  const tokens = foldedTokens(text, parameters);
   const words = tokens.map(wordOf);
   const table = words.findIndex((word, at) => word === "SCHEMATA" && words[at - 2] === "INFORMATION_SCHEMA");
   if (table < 0) return [];

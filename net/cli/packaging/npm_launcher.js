@@ -274,7 +274,8 @@ const env = {
   DENO_DIR: path.join(folder, DENO_CACHE),
   DENO_NO_UPDATE_CHECK: "1",
   // The mount's command gets the environment as it was before the launcher changed it.
-  ...IS_MOUNT && { WALRAFT_CALLER_ENVIRONMENT: gzipSync(fs.readFileSync("/proc/self/environ")).toString("base64") },
+  ...IS_MOUNT &&
+    { WALRAFT_CALLER_ENVIRONMENT: gzipSync(fs.readFileSync("/proc/self/environ")).toString("base64") },
 };
 if (IS_MOUNT) args.splice(-1, 0, "--allow-ffi");
 args.push(...process.argv.slice(2));

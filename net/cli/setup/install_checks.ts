@@ -66,7 +66,7 @@ function identityProblems(node: InstalledNode, tlsDirectory: string): string[] {
     parseAll(readIfExists(join(tlsDirectory, name)) ?? "");
   const owner = installed("cert.pem")[0]?.toLegacyObject().subject?.CN;
   if (owner === undefined) return [];
-  if (owner !== certificateName || raftTls === undefined) {
+  if (owner !== certificateName || raftTls?.authority === undefined) {
     return [
       `${dataDirectory} holds the data of ${owner}, but ${source} is for another node; ` +
       `install ${owner} here, or stop it and move its data away`,

@@ -81,6 +81,7 @@ export class LocalImport {
       database.exec(
         "PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE; COMMIT; PRAGMA wal_checkpoint(TRUNCATE)",
       );
+      requireIntact(database);
     } finally {
       database.close();
     }
@@ -99,6 +100,23 @@ export class LocalImport {
   #failure(cause: unknown): Error {
     return new Error(`Cannot import ${this.#path}: ${messageOf(cause)}`, { cause });
   }
+}
+
+/** The cluster would reject every backup of a corrupt database. Only the structure of the pages is checked. */
+function requireIntact(database: DatabaseSync): void {
+  let result: string;
+  try {
+    result = String(database.prepare("PRAGMA quick_check(1)").get()?.quick_check);
+  } catch (error) {
+    // The check also fails if the schema needs the application's own functions or collations.
+    result = messageOf(error);
+  }
+  if (!/^\*\*\* in database|disk image is malformed/.test(result)) return;
+  throw new Error(
+    `it is corrupt (${
+      result.split("\n").at(-1)
+    }); restore it from a backup, or use SQLite's .recover command`,
+  );
 }
 
 /** Removes a file of zero bytes, which setup scripts create for SQLite. It holds no data. */

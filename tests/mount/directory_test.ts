@@ -83,6 +83,19 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     );
     strictEqual((await cluster.nodes[0]!.execute("INSERT INTO t VALUES (1)")).status, 200);
   },
+  async "--import rejects a corrupt file, but accepts a schema that needs the application's collation"(
+    cluster,
+  ) {
+    const file = localFile(cluster, "corrupt");
+    await sqlite(file, `CREATE TABLE t (x, pad); CREATE INDEX i ON t (x COLLATE uint); ${insertRows(20)}`);
+    const intact = Deno.readFileSync(file);
+    await sqlite(file, "DROP INDEX i");
+    Deno.writeFileSync(file, Deno.readFileSync(file).fill(0, 5 * 4_096, 6 * 4_096));
+    match(await failureOf(cluster, "corrupt", { args: ["--import", "--", "true"] }), /it is corrupt/);
+    Deno.writeFileSync(file, intact);
+    await using _mount = await MountProcess.start(cluster, "corrupt", IMPORT);
+    strictEqual(await sqlite(file, "SELECT count(*) FROM t"), "20");
+  },
   async "an interrupted import starts no standby, and finishes only if the file is unchanged"(cluster) {
     const file = localFile(cluster, "again");
     await sqlite(file, "CREATE TABLE t (x); INSERT INTO t VALUES (1)");

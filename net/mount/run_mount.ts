@@ -18,6 +18,7 @@ import { readProcFile } from "./system/descriptor.ts";
 import { bootTimeMs } from "./system/libc.ts";
 import { disableDebuggerSignal } from "./system/signals.ts";
 import { SpillFile } from "./system/spill_file.ts";
+import { unreplicatedDatabases } from "./unreplicated_databases.ts";
 
 /** A mount's databases share this much page cache, in addition to the kernel's. */
 const CACHE_BYTES = 32 * 1024 * 1024;
@@ -43,6 +44,9 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
   detachStopped(directory.path);
   const files: PlannedFile[] = [];
   for (const file of options.files) files.push(await plan(directory.path, file, options, context));
+  for (const name of unreplicatedDatabases(directory.path, files.map((file) => file.name))) {
+    context.report(`Warning: the SQLite database ${name} is not replicated, because no --replicate names it`);
+  }
 
   const lease = await waitForLease(directory.path, files, options, context);
   if (lease === undefined) return 0;

@@ -96,6 +96,13 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await using _mount = await MountProcess.start(cluster, "corrupt", IMPORT);
     strictEqual(await sqlite(file, "SELECT count(*) FROM t"), "20");
   },
+  async "a database that no --replicate names causes a warning"(cluster) {
+    const file = localFile(cluster, "misspelled");
+    for (const path of [file, `${file}3`]) await sqlite(path, "CREATE TABLE t (x)");
+    Deno.writeTextFileSync(`${file}.txt`, "text");
+    await using mount = await MountProcess.start(cluster, "misspelled", IMPORT);
+    strictEqual(mount.log.match(/(?<=SQLite database )\S+/g)?.join(), "app.db3");
+  },
   async "an interrupted import starts no standby, and finishes only if the file is unchanged"(cluster) {
     const file = localFile(cluster, "again");
     await sqlite(file, "CREATE TABLE t (x); INSERT INTO t VALUES (1)");

@@ -5,6 +5,8 @@ import { AS_ROWS, SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { forbidden, type Principal } from "../../common/principal.ts";
 import type { Access } from "../access/access.ts";
+import { toToken } from "../access/tokens.ts";
+import { noteAfterPasswordChange } from "./copied_accounts.ts";
 import type { AnyRelayCall, NamePage, RelayMethods } from "./relay_protocol.ts";
 
 /** A page of this many names takes a few milliseconds to encode. */
@@ -57,7 +59,8 @@ export function swapAccount(
   { tokens }: Pick<Access, "tokens">,
 ): Promise<boolean> {
   const [id, digest] = after;
-  const isOwnPassword = id === client.id && JSON.stringify(before?.with(1, digest)) === JSON.stringify(after);
+  const withNewPassword = before?.with(1, digest).with(4, noteAfterPasswordChange(toToken(before)));
+  const isOwnPassword = id === client.id && JSON.stringify(withNewPassword) === JSON.stringify(after);
   if (client.role !== "admin" && !isOwnPassword) throw forbidden(`change user ${id}`, "the admin role");
   return tokens.swapAccount(before, after);
 }

@@ -5,6 +5,7 @@ import { type FleetView, otherClusters, ownState } from "../../../core/service/f
 import type { Principal } from "../../common/principal.ts";
 import type { AccountChanges } from "../access/fleet_access.ts";
 import { digestOf, type KeptToken, sha256, type Tokens, toToken, toTokenRow } from "../access/tokens.ts";
+import { isCopied, noteAfterPasswordChange, noteOfCopy, wasCreatedWith } from "./copied_accounts.ts";
 import { missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
 
 interface FleetAccountsDeps {
@@ -18,8 +19,6 @@ interface FleetAccountsDeps {
 type Copies = ReadonlyMap<string, TokenRow | null>;
 type Change = (account: KeptToken) => KeptToken;
 
-/** Ends the note of a copy that a statement in another cluster has created. CREATE USER may be repeated there. */
-const COPIED = ", copied from another cluster";
 /** An attempt fails only if another one succeeds, so this many statements can change one account concurrently. */
 const SWAPS_MAX = 100;
 
@@ -65,8 +64,12 @@ export class FleetAccounts implements AccountChanges {
       return true;
     }
     const own = copies.get(this.#own);
+    if (own && hasOtherPassword(toToken(own)) && wasCreatedWith(toToken(own), account.digest)) {
+      this.#warnings.add(`User ${id} was created in another cluster, and keeps its newer password`);
+      return true;
+    }
     const isUnfinished = rows.length < copies.size || this.#missed.size > 0;
-    const isRepeated = own && toToken(own).note.endsWith(COPIED);
+    const isRepeated = own && isCopied(toToken(own));
     if (rows.map(toToken).some(hasOtherPassword) || !(isUnfinished || isRepeated)) return false;
     // The statement's own row has no privileges, so it cannot restore a revoked one.
     const model = this.#missed.size > 0 ? undefined : this.#modelOf(copies) ?? row;
@@ -90,7 +93,11 @@ export class FleetAccounts implements AccountChanges {
         return;
       }
     }
-    await this.update(id, (account) => ({ ...account, digest: digestOf(password) }));
+    await this.update(id, (account) => ({
+      ...account,
+      digest: digestOf(password),
+      note: noteAfterPasswordChange(account),
+    }));
     // As in MySQL, the connection outlives its password. A cluster that was skipped still has the old one.
     if (isOwn && this.#missed.size + this.#older.size === 0) {
       Object.assign(client.credential!, { hash: sha256(password).toHex() });
@@ -153,10 +160,7 @@ export class FleetAccounts implements AccountChanges {
 
   #copyFor(cluster: string, model: TokenRow): TokenRow {
     const account = toToken(model);
-    return toTokenRow({
-      ...account,
-      note: account.note.replace(COPIED, "") + (cluster === this.#own ? "" : COPIED),
-    });
+    return toTokenRow({ ...account, note: noteOfCopy(account, cluster !== this.#own) });
   }
 
   async #copiesOf(id: string): Promise<Copies> {

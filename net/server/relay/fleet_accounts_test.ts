@@ -16,6 +16,25 @@ async function grants(fixture: RelayFleet): Promise<string> {
   return lists.join();
 }
 
+Deno.test("a script that changes a new user's password can be repeated in every cluster", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1, c: 1 });
+  for (const name of "abc") {
+    const session = await fixture.mysql(name);
+    await session.expect(CREATE, "ok", name === "a" ? 0 : 1);
+    await session.run("ALTER USER app IDENTIFIED BY 'second'", "SET PASSWORD FOR app = 'third'");
+    await session.run("GRANT ALL ON x.* TO app");
+  }
+  await (await fixture.mysql("a")).expect(CREATE, 1396);
+  const b = await fixture.mysql("b");
+  await b.expect("CREATE USER app IDENTIFIED BY 'second'", 1396);
+  await b.expect("CREATE USER app IDENTIFIED BY 'other'", 1396);
+
+  // The repeated statement does not restore the first password.
+  await b.run(CREATE, "CREATE DATABASE x", "CREATE TABLE x.t (n INT)");
+  await (await fixture.mysql("a", "app@%", "third")).run("SELECT * FROM x.t");
+  await (await fixture.mysql("a", "app@%", "pw")).expect("SELECT * FROM x.t", 1152);
+});
+
 Deno.test("account statements apply in every cluster, and can be repeated in another one", async () => {
   await using fixture = await RelayFleet.start({ a: 1, b: 1 });
   const a = await fixture.mysql("a");

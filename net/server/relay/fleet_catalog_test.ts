@@ -64,6 +64,67 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
   await a.expect(LIST, "in_a", 1);
 });
 
+const INDIRECT = [
+  "LOWER(TABLE_SCHEMA) = 'in_a'",
+  "UPPER(TABLES.TABLE_SCHEMA) = UPPER('in_a')",
+  "LCASE(TABLE_SCHEMA) LIKE 'in_a'",
+  "BINARY TABLE_SCHEMA = 'in_a'",
+  "TABLE_SCHEMA COLLATE utf8_general_ci = 'in_a'",
+  "CAST(TABLE_SCHEMA AS CHAR) = 'in_a'",
+  "CAST(TABLE_SCHEMA AS BINARY) = 'in_a'",
+  "TABLE_SCHEMA <=> 'in_a'",
+  "(TABLE_SCHEMA, TABLE_NAME) = ('in_a', 't')",
+  "(TABLE_NAME, TABLE_SCHEMA) IN (('u', 'none'), ('t', 'in_a'))",
+  "CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = 'in_a.t'",
+].map((condition) => `${TABLES} AND ${condition}`);
+
+Deno.test("a query that names its schema indirectly only warns about an unavailable cluster", async () => {
+  await using fixture = await start();
+  const a = await fixture.mysql("a");
+  const queries = [
+    ...INDIRECT,
+    "SHOW DATABASES LIKE 'in_a'",
+    `${SCHEMATA} WHERE LOWER(SCHEMA_NAME) = 'in_a'`,
+  ];
+  for (const sql of queries) await a.expect(sql, "in_a", 0);
+  await fixture.fleet.execute("c", "in-a", "CREATE TABLE t (n)");
+  await a.expect("SHOW DATABASES LIKE 'in_a'", "in-a|in_a", 0);
+
+  fixture.cut("c");
+  for (const sql of queries) await a.expect(sql, "in_a", 1);
+  await a.expect("SHOW DATABASES LIKE 'in_b'", "in_b", 1);
+  await a.expect(`${TABLES} AND LOWER(TABLE_SCHEMA) = 'in_b'`, "in_b", 1);
+  for (
+    const condition of [
+      "LOWER(TABLE_SCHEMA) <> 'in_a'",
+      "NOT LOWER(TABLE_SCHEMA) = 'in_a'",
+      "LOWER(TABLE_SCHEMA) NOT LIKE 'in_a'",
+      "UPPER(TABLE_SCHEMA) = 'IN_C'",
+      "UPPER(TABLE_SCHEMA) IN ('IN_A', 'IN_C') OR TABLE_NAME = 't'",
+      "(LOWER(TABLE_SCHEMA) = 'in_a' OR TABLE_SCHEMA LIKE 'in%')",
+    ]
+  ) {
+    await a.expect(`${TABLES} AND ${condition}`, 1205);
+  }
+});
+
+Deno.test("in a large fleet, a query that names its schema indirectly reads no other database", async () => {
+  await using fixture = await start();
+  const a = await fixture.mysql("a");
+  const { clusters } = fixture.node("a").relay;
+  const call = clusters.call.bind(clusters);
+  // Cluster c lists many databases, but none of them can be read.
+  const names = ["in_c", ...Array.from({ length: 200 }, (_, at) => `t${at}`)];
+  clusters.call = (name, ...rest) =>
+    name === "c" ? Promise.resolve({ names, moved: [], next: null } as never) : call(name, ...rest);
+  fixture.cut("c");
+  for (const sql of INDIRECT) await a.expect(sql, "in_a", 0);
+  await fixture.fleet.execute("b", "IN-A", "CREATE TABLE t (n)");
+  await a.expect(`${TABLES} AND LOWER(TABLE_SCHEMA) LIKE 'in_a'`, "IN-A|in_a", 0);
+  await a.expect(`${TABLES} AND UPPER(TABLE_SCHEMA) = 'IN_B'`, "in_b", 0);
+  await a.expect(TABLES, 1152);
+});
+
 Deno.test("a MySQL listing fails if an owner hides a database that the client's cluster grants", async () => {
   await using fixture = await start();
   const { fleet } = fixture;

@@ -5,6 +5,7 @@ import { type Fleet, otherClusters, ownState } from "../../../../core/service/fl
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Principal } from "../../../common/principal.ts";
 import { type FleetAccess, isVisible } from "../../../server/access/fleet_access.ts";
+import { indirectSchemas, resembles, spells } from "../sql/indirect_schemas.ts";
 import { comparedSchemas, hasOpenBranch, schemasOf, schemataOf } from "../sql/schema_condition.ts";
 import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Warning } from "../values/assignment.ts";
@@ -72,11 +73,24 @@ export async function catalogFor(
     (granted !== undefined && await known.tryLookUp(granted) &&
       !granted.some((name) => known.denied.has(name)));
   const complete = { readsMax: Infinity, ...isOpen && isJoin && { warnings: [JOIN_WARNING] } };
-  const all = isComplete ? undefined : await fleet?.listDatabases();
-  if (all !== undefined) return { ...complete, databases: all };
+  if (isComplete) {
+    await known.lookUp(used, isUsable);
+    return { ...complete, databases: [...known.databases].sort() };
+  }
+  const indirect = indirectSchemas(text, parameters, readsEach && !isJoin);
+  const narrowed = (names: string[]): string[] =>
+    indirect === undefined || names.length <= readsMax
+      ? names
+      : names.filter((name) => used.includes(name) || indirect.some((value) => resembles(value, name)));
+  const all = await fleet?.listDatabases().catch(async (error) => {
+    if (!isUnavailable(error) || indirect === undefined) throw error;
+    await known.lookUp(used, isUsable);
+    // Such a query is not a listing, so an unrelated cluster's outage only causes a warning.
+    if (!await known.hasSpelled(indirect)) throw error;
+  });
+  if (all !== undefined) return { ...complete, databases: narrowed(all) };
   await known.lookUp(used, isUsable);
-  const databases = [...known.databases].sort();
-  if (isComplete) return { ...complete, databases };
+  const databases = narrowed([...known.databases].sort());
   const message = `The result covers only cluster ${view!.cluster}; ` +
     `the fleet's other databases are in ${others.join(", ")}`;
   return { databases, readsMax, warnings: [{ code: 1105, message }] };
@@ -102,9 +116,15 @@ class KnownNames {
       await this.lookUp(names, isVisible);
       return true;
     } catch (error) {
-      if (error instanceof NodeError && error.code === "fleet_unavailable") return false;
+      if (isUnavailable(error)) return false;
       throw error;
     }
+  }
+
+  /** Asks the owners of these names, and returns whether one of the names spells a known database. */
+  async hasSpelled(names: readonly string[]): Promise<boolean> {
+    return await this.tryLookUp(names) &&
+      this.databases.values().some((database) => names.some((name) => spells(name, database)));
   }
 
   async lookUp(names: readonly string[], exists: typeof isVisible): Promise<void> {
@@ -131,6 +151,10 @@ class KnownNames {
   #unknown(names: readonly string[]): string[] {
     return [...new Set(names)].filter((name) => !this.databases.has(name) && !this.#missing.has(name));
   }
+}
+
+function isUnavailable(error: unknown): boolean {
+  return error instanceof NodeError && error.code === "fleet_unavailable";
 }
 
 /** Returns the only databases that a client may see, unless it has a pattern or a role. */

@@ -127,8 +127,8 @@ export class SchemaBrowser {
     const query = asMysqlReads(text);
     const readsAll = databases.length <= readsMax && (named === undefined || hasOpenBranch(text, parameters));
     const from = readsAll ? databases : named ?? [];
-    const isAboutSeveral = !namesTables && from.length > 1;
-    const tables = isAboutSeveral ? databaseTablesIn(query) : [];
+    const isAboutOthers = !namesTables && from.some((name) => name !== about);
+    const tables = isAboutOthers ? databaseTablesIn(query) : [];
     const all = [...parameters];
     const gathered = new Map<string, string>();
     for (const table of tables) {

@@ -20,6 +20,7 @@ import { LiteralStatements } from "./literal_statements.ts";
 import { PointReads } from "./point_reads.ts";
 import { changeSchema } from "./schema_statements.ts";
 import { killOther } from "./server_statements.ts";
+import { FLUSH_LOCK_RELEASED, FlushLockHeld } from "./flush_locks.ts";
 import { SessionFacts, type SessionFactsDeps } from "./session_facts.ts";
 import { CHANGES_SCHEMA, DONE, type Invocation, type Result, SqliteRunner } from "./sqlite_runner.ts";
 import { asNoWaitFailure } from "./writer_wait.ts";
@@ -97,7 +98,9 @@ export class ClientSession {
       statement,
       { translate, translateForSnapshot: () => this.facts.translateForSnapshot(statement, translate) },
       (current) =>
-        direct !== undefined && current === statement && !this.facts.temporary.isInUse
+        this.transactions.hasFlushLock
+          ? this.#underFlushLock(current, call)
+          : direct !== undefined && current === statement && !this.facts.temporary.isInUse
           ? this.runner.executeDirect(direct, call)
           : this.#inScope(current, call),
     );
@@ -114,6 +117,17 @@ export class ClientSession {
     this.facts.warnings = warnings;
     return "bytes" in result ? { ...result, warningCount: warnings.length } : { ...result, warnings };
   };
+
+  async #underFlushLock(statement: ClientStatement, call: Invocation): Promise<Result> {
+    try {
+      return await this.#inScope(statement, call);
+    } catch (error) {
+      if (!(error instanceof FlushLockHeld)) throw error;
+      await this.transactions.unlock();
+      this.transactions.warnings.push(FLUSH_LOCK_RELEASED);
+      return await this.#inScope(statement, call);
+    }
+  }
 
   /** Applies the statement's hints and the rules for temporary tables. */
   #inScope(statement: ClientStatement, call: Invocation): MaybePromise<Result> {

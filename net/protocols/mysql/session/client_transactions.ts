@@ -34,6 +34,7 @@ import { ownDatabases } from "./database_catalog.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
 import { DATABASE_DEFAULT } from "./default_database.ts";
+import { FLUSH_IGNORED, FlushLockHeld } from "./flush_locks.ts";
 import { OtherReads } from "./other_reads.ts";
 import { type Reading, SessionSnapshots, type SessionSnapshotsDeps } from "./session_snapshots.ts";
 import { TableLocks } from "./table_locks.ts";
@@ -228,8 +229,8 @@ export class ClientTransactions {
    */
   enter(statement: ClientStatement, signal: CancelSignal): MaybePromise<boolean> {
     const { kind, readsRows, database = this.#database } = statement;
+    if (kind === "begin_immediate" || kind === "call") this.#requireNoFlushLock();
     if (!this.#snapshots.isActive) return this.#enter(statement, signal);
-    if (kind === "begin_immediate") this.#requireNoGlobalLock();
     const reading = readsRows && (kind === "read" || kind === "call") ? "rows" : "nothing";
     return andThen(
       this.#enter(statement, signal),
@@ -294,24 +295,20 @@ export class ClientTransactions {
 
   /** Takes or releases the locks that a statement specifies. */
   async lock(statement: ClientStatement, locking: Locking, signal: CancelSignal): Promise<void> {
+    const isFlush = locking.kind === "global" || (locking.kind === "tables" && locking.isFlush);
+    if (isFlush && this.#tables.isActive && !this.#tables.isFlush) {
+      return void this.warnings.push(FLUSH_IGNORED);
+    }
     switch (locking.kind) {
       case "rows":
         return await this.#lockRows(statement, locking, signal);
       case "tables":
         return await this.#lockTables(locking, signal);
       case "global":
-        if (this.#tables.isActive) {
-          throw new MysqlFailure(
-            1192,
-            "HY000",
-            "Cannot take the global read lock while tables are locked; run UNLOCK TABLES first",
-          );
-        }
         await this.#commitAndUnlock();
         return await this.#snapshots.lockAll(this.#database, signal);
       case "unlock":
-        if (this.#tables.isActive) await this.#commitAndUnlock();
-        else await this.#snapshots.unlock();
+        return await this.unlock();
     }
   }
 
@@ -404,7 +401,7 @@ export class ClientTransactions {
 
   /** Runs LOCK TABLES. A client that cannot write gets a snapshot, even if it requests a write lock. */
   async #lockTables(
-    { tables, waitSeconds }: Locking & { kind: "tables" },
+    { tables, waitSeconds, isFlush = false }: Locking & { kind: "tables" },
     signal: CancelSignal,
   ): Promise<void> {
     await this.#commitAndUnlock();
@@ -428,6 +425,7 @@ export class ClientTransactions {
       const lock = await this.#waitFor(take, database, seconds, signal);
       return { lock, session: this.#open(database, lock) };
     });
+    this.#tables.isFlush = isFlush;
     if (!hasSnapshot) return;
     await this.#snapshots.lockSome(recorded, signal).catch(async (error) => {
       await this.#unlockTables();
@@ -472,7 +470,7 @@ export class ClientTransactions {
 
   /** @throws MysqlFailure if the transaction is read-only, or the client locked the database for reading */
   requireWritePermission(database = this.#database): void {
-    this.#requireNoGlobalLock();
+    this.#requireNoFlushLock();
     if (this.#tables.get(database)?.lock.isExclusive === false && this.#mayWrite(database)) {
       throw new MysqlFailure(
         1099,
@@ -485,13 +483,19 @@ export class ClientTransactions {
     }
   }
 
-  #requireNoGlobalLock(): void {
-    if (!this.#snapshots.hasGlobalLock) return;
-    throw new MysqlFailure(
-      1223,
-      "HY000",
-      "Can't execute the query because you have a conflicting read lock; run UNLOCK TABLES first",
-    );
+  #requireNoFlushLock(): void {
+    if (this.hasFlushLock) throw new FlushLockHeld();
+  }
+
+  /** Whether FLUSH has taken a read lock. */
+  get hasFlushLock(): boolean {
+    return this.#snapshots.hasGlobalLock || this.#tables.isFlush;
+  }
+
+  /** Runs UNLOCK TABLES. */
+  async unlock(): Promise<void> {
+    if (this.#tables.isActive) await this.#commitAndUnlock();
+    else await this.#snapshots.unlock();
   }
 
   /** Records that the current transaction contains a write, so that a later USE cannot discard the transaction. */

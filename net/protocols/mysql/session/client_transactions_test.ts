@@ -195,8 +195,7 @@ Deno.test("without autocommit, a savepoint begins the transaction, and locked ta
   );
   ok(a.commands.isInTransaction);
   await a.expect("SELECT n FROM shop.t FOR UPDATE", "10");
-  await a.run("UNLOCK TABLES", "FLUSH TABLES WITH READ LOCK");
-  await a.expect("DELETE FROM t", 1223);
+  await a.run("UNLOCK TABLES");
 });
 
 Deno.test("SKIP LOCKED and WAIT take the write lock even in a concurrent transaction", async () => {

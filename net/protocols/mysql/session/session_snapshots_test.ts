@@ -68,7 +68,7 @@ Deno.test("if a snapshot's state is gone, an unread database warns, and one that
   match(String(await client.query("SHOW WARNINGS")), /later is read from a later snapshot/);
 });
 
-Deno.test("the global read lock pins its connection's reads until UNLOCK TABLES, and blocks only its writes", async () => {
+Deno.test("the global read lock pins its connection's reads until UNLOCK TABLES", async () => {
   await using sessions = await withShop();
   const writer = sessions.connect();
   const client = sessions.connect();
@@ -76,10 +76,19 @@ Deno.test("the global read lock pins its connection's reads until UNLOCK TABLES,
   await client.expect(LOCK_ALL, "ok", 1);
   await writer.run(WRITE, "UPDATE t SET n = n + 1");
   ok(client.commands.isInTransaction);
-  for (const sql of [WRITE, "DROP TABLE t", "BEGIN IMMEDIATE", "LOCK TABLES t WRITE"]) {
-    await client.expect(sql, 1223);
-  }
-  for (const sql of ["DO 1", "BEGIN", "COMMIT", LOCK_ALL, "LOCK TABLES t READ", "USE shop", SNAPSHOT]) {
+  for (
+    const sql of [
+      "DO 1",
+      "SET @a = 1",
+      "FLUSH LOGS",
+      "BEGIN",
+      "COMMIT",
+      LOCK_ALL,
+      "LOCK TABLES t READ",
+      "USE shop",
+      SNAPSHOT,
+    ]
+  ) {
     await client.run(sql);
     await client.expect(READ, "10", 0);
     await client.expect("SELECT n FROM main.t FOR SHARE", "5");
@@ -88,7 +97,44 @@ Deno.test("the global read lock pins its connection's reads until UNLOCK TABLES,
   await client.expect(READ, "10");
   await client.run("COMMIT", WRITE, "LOCK TABLES t READ");
   await client.expect(READ, "12");
-  await client.expect(LOCK_ALL, 1192);
+});
+
+Deno.test("a connection's own write releases the read lock of FLUSH, with a warning", async () => {
+  await using sessions = await MysqlSessions.start();
+  const writer = sessions.connect();
+  const client = sessions.connect();
+  const writes = [
+    "UPDATE t SET id = 1",
+    "CREATE TABLE IF NOT EXISTS u (n INT)",
+    "BEGIN IMMEDIATE",
+    "LOCK TABLES t WRITE",
+    "SELECT n FROM t FOR UPDATE",
+  ];
+  let n = 10;
+  for (const lock of [LOCK_ALL, "FLUSH TABLES t FOR EXPORT"]) {
+    for (const sql of writes) {
+      await client.run(lock, lock);
+      await writer.run(`UPDATE t SET n = ${++n}`);
+      await client.run(sql);
+      // As in MySQL, LOCK TABLES replaces the locks on named tables.
+      if (lock === LOCK_ALL || !sql.startsWith("LOCK")) {
+        match(String(await client.query("SHOW WARNINGS")), /released the read lock/, sql);
+      }
+      await client.expect("SELECT n FROM t", String(n));
+      await client.run("COMMIT", "UNLOCK TABLES");
+    }
+    await client.run(lock, "SET autocommit = 0", "SELECT n FROM t", "DELETE FROM t", "ROLLBACK");
+    await client.run("SET autocommit = 1", lock, "BEGIN", `UPDATE t SET n = ${++n}`, "COMMIT");
+    await writer.expect("SELECT n FROM t", String(n));
+
+    // FLUSH does not replace the locks of LOCK TABLES.
+    await client.run("LOCK TABLES t READ");
+    await client.expect(lock, "ok", 1);
+    await client.expect("DELETE FROM t", 1099);
+    await client.run("LOCK TABLES t WRITE", lock);
+    await writer.expect("SELECT n FROM t FOR UPDATE NOWAIT", 3572);
+    await client.run("UNLOCK TABLES");
+  }
 });
 
 Deno.test("a snapshot on any node fails if a database changed after the same account locked it", async () => {

@@ -1,0 +1,23 @@
+/** MySQL rejects some statements under the read lock of FLUSH. Release 0.8 ran them, so they only cause warnings. */
+import { MysqlFailure } from "../failure.ts";
+import type { Warning } from "../values/assignment.ts";
+
+export const FLUSH_IGNORED: Warning = {
+  code: 1192,
+  message: "FLUSH took no read lock, because tables are locked; run UNLOCK TABLES first",
+};
+export const FLUSH_LOCK_RELEASED: Warning = {
+  code: 1223,
+  message: "This statement released the read lock of FLUSH; to keep the lock, write on another connection",
+};
+
+/** Thrown before a write has any effect. `ClientSession` then releases the lock, and runs the write again. */
+export class FlushLockHeld extends MysqlFailure {
+  constructor() {
+    super(
+      1223,
+      "HY000",
+      "Can't execute the query because you have a conflicting read lock; run UNLOCK TABLES first",
+    );
+  }
+}

@@ -38,6 +38,10 @@ export const PEER_FEATURES = {
   statement_options: { since: 12, downgrade: "The node sends and receives options as SQL comments." },
   /** `fleet_describe_moved`. A node falls back to `fleet_moved` if its leader lacks the call. */
   described_moves: { since: 12, downgrade: "A fleet's listing makes a request for each dropped database." },
+  exact_lock_names: {
+    since: 12,
+    downgrade: "A MySQL lock whose name is bytes or a large number has another name.",
+  },
   mounts: {
     since: 12,
     downgrade: "The node ignores mount leases, and writes to externally written databases.",

@@ -148,7 +148,9 @@ export class ClientSession {
     const { values, signal } = call;
     return andThen(locking && this.transactions.lock(statement, locking, signal), () => {
       if (action.kind === "set") return this.#setAll(statement, call);
-      const context = { values, signal, database: this.facts.database };
+      const keepsWriteLock = statement.kind === "write" && !this.transactions.commitsEachStatement &&
+        !this.transactions.session.holdsLock;
+      const context = { values, signal, database: this.facts.database, keepsWriteLock };
       const dispatch = (): MaybePromise<Result> =>
         this.facts.locks.withCalls([statement, ...more], context, () => this.#dispatch(statement, call));
       if (locking?.waitSeconds !== 0) return dispatch();

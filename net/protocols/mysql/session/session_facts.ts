@@ -46,7 +46,7 @@ export class SessionFacts implements ServerFacts {
     this.#deps = deps;
     this.#transactions = transactions;
     this.temporary = new TemporaryTables(deps.node, transactions);
-    this.locks = new SessionLocks(deps.locks, deps.connectionId, (database) => this.#warnIfAway(database));
+    this.locks = new SessionLocks(deps, (database) => this.#warnIfAway(database));
     this.userVariables = new OwnVariables(deps.memory);
   }
 

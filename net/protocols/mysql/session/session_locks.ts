@@ -3,7 +3,7 @@ import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts"
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
-import type { NamedLocks } from "./named_locks.ts";
+import { HeldLocks, type HeldLocksDeps } from "./held_locks.ts";
 import { NAME_LENGTH_MAX, NOT_CALLED, reachedCall } from "../sql/lock_calls.ts";
 import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
@@ -13,24 +13,21 @@ interface LockContext {
   readonly values: readonly SqlParameter[];
   readonly database: string;
   readonly signal: CancelSignal;
+  /** Whether the statement takes the database's write lock, and keeps it even if it fails. */
+  readonly keepsWriteLock?: boolean;
 }
 
 /** Calls the lock functions in one connection's statements. See `lock_calls.ts`. */
 export class SessionLocks {
-  readonly #locks: NamedLocks;
-  readonly #owner: number;
+  readonly #locks: HeldLocks;
   readonly #beforeTake: (database: string) => Promise<void>;
   /** The results in the current statement, by `LockCall.start`. */
   readonly #results = new Map<number, number | null>();
 
-  /**
-   * @param owner the connection's id
-   * @param beforeTake is called with the current database before each GET_LOCK
-   */
-  constructor(locks: NamedLocks, owner: number, beforeTake: (database: string) => Promise<void>) {
+  /** @param beforeTake is called with the current database before each GET_LOCK */
+  constructor(deps: HeldLocksDeps, beforeTake: (database: string) => Promise<void>) {
     this.#beforeTake = beforeTake;
-    this.#locks = locks;
-    this.#owner = owner;
+    this.#locks = new HeldLocks(deps);
   }
 
   /** Results last until the next statement, so that a second translation does not repeat a call. */
@@ -53,13 +50,35 @@ export class SessionLocks {
     context: LockContext,
     work: () => MaybePromise<T>,
   ): Promise<T> {
-    for (const { lock, start, values } of calls) {
-      if (values === undefined || this.#results.has(start)) continue;
-      const given = values.map((each) =>
-        typeof each === "object" ? context.values[each.value] ?? null : each
-      );
-      this.#results.set(start, await this.#call(lock, given, context));
+    for (const call of calls) {
+      if (call.isDeferred || this.#results.has(call.start)) continue;
+      this.#results.set(call.start, await this.#call(call, context));
     }
+    // Waiting with the write lock would block the named lock's holder. These calls are undone unless they are reached.
+    const early = new Map<number, number | null>();
+    try {
+      if (context.keepsWriteLock && calls.every(({ lock, values }) => lock === "GET_LOCK" && values)) {
+        for (const call of calls) {
+          if (this.#results.has(call.start) || early.has(call.start)) continue;
+          early.set(call.start, await this.#call(call, context));
+        }
+      }
+      return await this.#withDeferredCalls(calls, context, work, early);
+    } finally {
+      for (const [start, result] of early) {
+        if (result !== 1 || this.#results.has(start)) continue;
+        await this.#call({ ...calls.find((call) => call.start === start)!, lock: "RELEASE_LOCK" }, context);
+      }
+    }
+  }
+
+  /** @param early the results of the deferred calls that were made in advance */
+  async #withDeferredCalls<T>(
+    calls: readonly LockCall[],
+    context: LockContext,
+    work: () => MaybePromise<T>,
+    early: ReadonlyMap<number, number | null>,
+  ): Promise<T> {
     // Each failed run adds a result, so the number of calls bounds the loop.
     for (;;) {
       try {
@@ -68,7 +87,9 @@ export class SessionLocks {
         const reached = reachedCall(error);
         const call = calls.find(({ start }) => start === reached?.start);
         if (call === undefined || this.#results.has(call.start)) throw error;
-        this.#results.set(call.start, await this.#call(call.lock, reached!.values, context));
+        const result = early.get(call.start) ??
+          await this.#call(call, context, reached!.values.map(argumentText));
+        this.#results.set(call.start, result);
       }
     }
   }
@@ -78,12 +99,15 @@ export class SessionLocks {
     return result === undefined ? NOT_CALLED : result;
   }
 
+  /** @param computed the arguments that SQLite reported */
   async #call(
-    word: string,
-    given: readonly SqlParameter[],
-    { database, signal }: LockContext,
+    { lock, values: plain, isNumeric }: LockCall,
+    { database, signal, values }: LockContext,
+    computed: readonly SqlParameter[] = [],
   ): Promise<number | null> {
-    if (word === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll(this.#owner);
+    if (lock === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll();
+    const given = plain?.map((each) => typeof each === "object" ? values[each.value] ?? null : each) ??
+      computed;
     const [name = "", seconds] = given.map(argumentText);
     if (name === "" || name.length > NAME_LENGTH_MAX) {
       throw new MysqlFailure(
@@ -92,14 +116,15 @@ export class SessionLocks {
         `Incorrect user-level lock name '${name.slice(0, NAME_LENGTH_MAX)}'.`,
       );
     }
+    const former = String(given[0] instanceof Uint8Array ? given[0] : isNumeric ? Number(name) : name);
     // Lock names are scoped to a database.
-    const own = `${database}/${name.toLowerCase()}`;
-    switch (word) {
+    const own = { exact: `${database}/${name.toLowerCase()}`, former: `${database}/${former.toLowerCase()}` };
+    switch (lock) {
       case "GET_LOCK":
         await this.#beforeTake(database);
-        return await this.#locks.take(own, this.#owner, Number(seconds) || 0, signal);
+        return await this.#locks.take(own, Number(seconds) || 0, signal);
       case "RELEASE_LOCK":
-        return await this.#locks.release(own, this.#owner);
+        return await this.#locks.release(own);
       case "IS_USED_LOCK":
         return await this.#locks.ownerOf(own);
     }
@@ -107,7 +132,7 @@ export class SessionLocks {
   }
 
   close(): void {
-    void this.#locks.releaseAll(this.#owner);
+    void this.#locks.releaseAll();
   }
 }
 

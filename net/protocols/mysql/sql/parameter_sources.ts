@@ -30,7 +30,10 @@ export interface LockCall {
   readonly lock: string;
   /** Identifies the call in its statement, because the translation may repeat it. */
   readonly start: number;
-  /** The literals or client parameters. Undefined for a deferred call, whose arguments SQLite reports. */
+  readonly isDeferred: boolean;
+  /** Whether the lock's name is a numeric literal. */
+  readonly isNumeric: boolean;
+  /** The literals or client parameters. Undefined if an argument is computed, in which case SQLite reports them. */
   readonly values: readonly (string | { readonly value: number })[] | undefined;
 }
 

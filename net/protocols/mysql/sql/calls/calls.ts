@@ -97,21 +97,27 @@ function connectionCall(writer: SqlWriter, call: Call): Value | undefined {
 function lockCall(writer: SqlWriter, { name, values, start = 0 }: Call): string {
   if (writer.isDefinition) throw notInSchema(name);
   writer.defersLocks ??= needsDeferredLocks(writer.statement.tokens);
-  if (!writer.defersLocks) {
-    return writer.placeholder({ lock: name, start, values: values.map((node) => lockArgument(name, node)) });
-  }
+  const plain = values.map(lockArgument);
+  const isPlain = plain.every((value) => value !== undefined);
+  const call: LockCall = {
+    lock: name,
+    start,
+    isDeferred: writer.defersLocks || !isPlain,
+    isNumeric: typeof plain[0] === "string" && values[0]!.kind !== "string",
+    values: isPlain ? plain : undefined,
+  };
+  if (!call.isDeferred) return writer.placeholder(call);
   const { columnCount } = writer;
   const texts = values.map((node) => asString(writer, compile(writer, node)).sql);
   // A call has one result for the whole statement.
   if (writer.columnCount > columnCount) throw unsupported(`${name} with a column in its arguments`);
-  return deferredCall(writer.placeholder({ lock: name, start, values: undefined }), start, texts);
+  return deferredCall(writer.placeholder(call), start, texts);
 }
 
-function lockArgument(name: string, node: Expression): NonNullable<LockCall["values"]>[number] {
+function lockArgument(node: Expression): NonNullable<LockCall["values"]>[number] | undefined {
   if (node.kind === "string") return toText(node.text) ?? node.text;
   if (node.kind === "number") return node.text;
   if (node.kind === "parameter") return { value: Number(node.text) };
   const negated = node.kind === "operator" && node.name === "NEGATE" ? node.operands[0] : undefined;
-  if (negated?.kind === "number") return `-${negated.text}`;
-  throw unsupported(`${name} with an argument other than a string, a number or a parameter`);
+  return negated?.kind === "number" ? `-${negated.text}` : undefined;
 }

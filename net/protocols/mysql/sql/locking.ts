@@ -23,7 +23,7 @@ export type Locking =
   & (
     /** FOR UPDATE is exclusive. FOR SHARE and LOCK IN SHARE MODE are not. */
     | { readonly kind: "rows"; readonly isExclusive: boolean; readonly skipsLocked?: true }
-    | { readonly kind: "tables"; readonly tables: readonly LockedTable[]; readonly isFlush?: true }
+    | { readonly kind: "tables"; readonly tables: readonly LockedTable[]; readonly isFlush?: boolean }
     /** FLUSH TABLES WITH READ LOCK. */
     | { readonly kind: "global" }
     | { readonly kind: "unlock" }

@@ -125,6 +125,14 @@ async function rotateToken(nodes: readonly NodeProcess[], load: Load): Promise<v
   await load.advance();
 }
 
+async function emptyTokenFile(node: NodeProcess): Promise<void> {
+  const text = await Deno.readTextFile(fileOf(node, "token"));
+  await writeOnAll([node], "token", "");
+  const { body } = await node.request("GET", "/v1/cluster", undefined, bearer("old-token"));
+  match(JSON.stringify(body), /"kind":"token_file","message":"would not work after a restart/);
+  await writeOnAll([node], "token", text);
+}
+
 /** Makes two mistakes on one node, and undoes them. */
 async function renewWithWrongCa({ directory, nodes }: ProcessCluster, ca: string): Promise<void> {
   const node = nodes[0]!;
@@ -170,6 +178,7 @@ Deno.test("the admin token and the CA are rotated under load without a failed re
   await using cluster = await ProcessCluster.empty(["--exit-with-parent", "--election-timeout-ms", "20000"]);
   const oldCa = await startNodes(cluster);
   const { nodes } = cluster;
+  await emptyTokenFile(nodes[0]!);
   await renewWithWrongCa(cluster, oldCa);
   const load = new Load(nodes);
   try {

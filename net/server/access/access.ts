@@ -65,7 +65,7 @@ export class Access {
   readonly #node: NodeService;
   readonly #clock: Clock;
   /** The admin tokens, or undefined if authentication is off. */
-  readonly #admin: Pick<AdminTokenFile, "digests" | "tokens"> | undefined;
+  readonly #admin: Pick<AdminTokenFile, "digests" | "tokens" | "problem"> | undefined;
   readonly #signed: SignedTokens | undefined;
   readonly #provider: ProviderTokens | undefined;
   /**
@@ -88,7 +88,13 @@ export class Access {
     this.#node = node;
     this.#clock = clock;
     if (typeof token !== "string") this.#admin = token;
-    else if (token !== "") this.#admin = { digests: [digestOf(token)], tokens: [token] };
+    else if (token !== "") {
+      this.#admin = {
+        digests: [digestOf(token)],
+        tokens: [token],
+        problem: () => undefined,
+      };
+    }
     this.#signed = signed;
     this.#provider = provider;
     this.#tenants = new TenantCreation(node, clock, events);
@@ -103,6 +109,11 @@ export class Access {
   /** The tokens with which this node authenticates itself to other clusters. */
   get adminTokens(): readonly string[] {
     return this.#admin?.tokens ?? [];
+  }
+
+  /** Returns why the node cannot use its changed token file. */
+  tokenFileProblem(): string | undefined {
+    return this.#admin?.problem();
   }
 
   get hasRelay(): boolean {

@@ -53,6 +53,12 @@ export class AdminTokenFile {
     return this.#tokens;
   }
 
+  /** Reads the file now, unless it is a pipe or device, and returns why it is unusable. */
+  problem(): string | undefined {
+    if (this.#checkMs !== Infinity) this.#reload();
+    return this.#error && `Cannot use ${this.#path} for --token-file: ${this.#error}`;
+  }
+
   /** Parses a new version of the file, in which tokens remain tokens and comments remain comments. */
   #parse(text: string): readonly string[] {
     const [first] = linesOf(text);

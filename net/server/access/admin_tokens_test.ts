@@ -1,4 +1,4 @@
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
 import { FakeNodeService } from "../../../tests/support/fake_node_service.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -37,8 +37,12 @@ Deno.test("Access follows changes to the token file, and keeps its tokens while 
   deepStrictEqual(logged.splice(0), ["token_file_changed", "token_file_changed"]);
   for (const text of ["", "\n", "old new", "old\nnew\nthird", undefined]) {
     deepStrictEqual(await acceptedWith(text), ["new"]);
+    ok(access.tokenFileProblem()?.startsWith(`Cannot use ${path} for --token-file: `));
   }
   deepStrictEqual(logged, Array(3).fill("token_file_unusable"), "each distinct error is logged once");
+  await Deno.writeTextFile(path, "new");
+  deepStrictEqual(access.tokenFileProblem(), undefined, "a repair is noticed immediately");
+  await Deno.remove(path);
 });
 
 Deno.test("AdminTokenFile does not read a pipe or device again", () => {

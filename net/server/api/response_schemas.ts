@@ -354,7 +354,7 @@ export const Cluster = z.strictObject({
   mounts: z.array(z.strictObject({ database: z.string(), owner: z.string() })).optional(),
   /**
    * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints`, `clock`,
-   * `corruption`, `data_directory`, `fleet`, `other_cluster` and `certificate`.
+   * `corruption`, `data_directory`, `fleet`, `other_cluster`, `certificate` and `token_file`.
    * Omitted if the token is limited to specific databases.
    */
   problems: z.array(z.strictObject({ kind: z.string(), message: z.string() })).optional(),

@@ -18,14 +18,13 @@ import {
 import type { Output } from "../../api/validate.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
-import type { HttpMetrics } from "../metrics.ts";
 
 type MemberTrafficBody = ResponseBody<"Traffic">["members"][number];
 
 /** `GET /v1/cluster` */
 export async function cluster(exchange: Exchange): Promise<HttpResponse> {
   const status = await exchange.node.cluster();
-  const health = await healthFields(status, exchange.deps.metrics);
+  const health = await healthFields(status, exchange.deps);
   const { certificateLeftMs } = exchange.deps.metrics;
   const { role, grants } = exchange.principal;
   if (role !== "client" || grants.some(({ right }) => right !== "call")) {
@@ -39,15 +38,18 @@ export async function cluster(exchange: Exchange): Promise<HttpResponse> {
 /** Returns the node's problems and CAs, if the client may see them. */
 async function healthFields(
   status: ClusterStatus,
-  metrics: HttpMetrics,
+  { metrics, access }: Exchange["deps"],
 ): Promise<Pick<ResponseBody<"Cluster">, "problems" | "raft_tls">> {
   if (status.problems === undefined) return {};
   const problem = await metrics.checkCertificates();
   const message = `would not work after a restart, and still uses its previous TLS files: ${problem}`;
+  const tokenProblem = access.tokenFileProblem();
+  const tokenMessage = `would not work after a restart, and still uses its previous tokens: ${tokenProblem}`;
   return {
     problems: [
       ...status.problems.map(({ kind, message }) => ({ kind, message })),
       ...problem === undefined ? [] : [{ kind: "certificate", message }],
+      ...tokenProblem === undefined ? [] : [{ kind: "token_file", message: tokenMessage }],
     ],
     raft_tls: metrics.certificates.find((each) => each.authorityNames !== undefined)?.authorityNames,
   };

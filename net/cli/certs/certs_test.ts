@@ -85,3 +85,14 @@ Deno.test("certs does not replace the certificate of a name that differs only in
     assert.equal(parsed(`${directory}/Admin~case-1/cert.pem`).subject, "CN=Admin");
   });
 });
+
+Deno.test("certs keeps a certificate if the CA's key belongs to another CA", async () => {
+  await withDirectory(async (directory) => {
+    const options = { directory, name: "node-1", hosts: ["localhost"], days: 10 };
+    await CERTS.run(options, CONTEXT);
+    await CERTS.run({ ...options, directory: `${directory}-new` }, CONTEXT);
+    Deno.copyFileSync(`${directory}-new/ca-key.pem`, `${directory}/ca-key.pem`);
+    await assert.rejects(() => CERTS.run(options, CONTEXT), /ca-key\.pem does not match/);
+    assert.ok(parsed(`${directory}/node-1/cert.pem`).verify(parsed(`${directory}/ca.pem`).publicKey));
+  });
+});

@@ -1,4 +1,6 @@
+import { X509Certificate } from "node:crypto";
 import { mkdir } from "node:fs/promises";
+import { mayHaveSigned } from "../../common/tcp/certificate_expiry.ts";
 import { entriesOf, pathForName } from "../backup/named_files.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { CertificateAuthority, hostsOf } from "./authority.ts";
@@ -43,7 +45,12 @@ export async function openCertificateAuthority(
   const [path, keyPath] = [`${directory}/ca.pem`, `${directory}/ca-key.pem`];
   const [certificate, key] = [readIfExists(path), readIfExists(keyPath)];
   if (certificate !== undefined && key !== undefined) {
-    return { authority: await CertificateAuthority.open(certificate, key), isNew: false };
+    const authority = await CertificateAuthority.open(certificate, key);
+    if (await hasMatchingKey(authority)) return { authority, isNew: false };
+    throw new Error(
+      `Cannot use the CA in ${directory}: ${keyPath} does not match the first certificate in ${path}; ` +
+        "restore both files from the same CA",
+    );
   }
   if (certificate !== undefined || key !== undefined) {
     const [there, missing] = key === undefined ? [path, keyPath] : [keyPath, path];
@@ -56,4 +63,9 @@ export async function openCertificateAuthority(
   await place(keyPath, made.key, PRIVATE);
   await place(path, made.certificate, PUBLIC);
   return { authority: made, isNew: true };
+}
+
+async function hasMatchingKey(authority: CertificateAuthority): Promise<boolean> {
+  const trial = await authority.sign("trial", [], 1);
+  return mayHaveSigned(new X509Certificate(authority.certificate), new X509Certificate(trial.certificate));
 }

@@ -1,7 +1,6 @@
 /** Decides what `init` writes, and checks it. This module only reads files. */
-import { randomBytes, X509Certificate } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { isIP } from "node:net";
 import { basename, join, resolve } from "node:path";
 import { isLoopback, parseHostPort } from "../../common/host_port.ts";
 import { parseTokenFile } from "../../common/token_file.ts";
@@ -18,6 +17,7 @@ import {
   type Config,
   CONFIG_FILE,
   filesOf,
+  isCertificateFor,
   KEYS_FILE,
   readJsonObject,
 } from "./node_directory.ts";
@@ -195,8 +195,7 @@ function sharedFiles(directory: string, config: Config): [string, string][] {
 function checkCertificate({ name, host, directory }: PlannedNode, parent: string): void {
   const text = readIfExists(join(directory, "cert.pem"));
   if (text === undefined) return;
-  const certificate = new X509Certificate(text);
-  const coversHost = isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
+  const coversHost = isCertificateFor(text, host);
   const missing = CERTIFICATE_FILES.find((file) => !existsSync(join(directory, file)));
   if (coversHost && missing === undefined) return;
   throw new UsageError(

@@ -9,9 +9,13 @@ import { parseAll } from "../../common/tcp/certificate_expiry.ts";
 import { listen } from "../../common/tcp/listen.ts";
 import type { ServeOptions } from "../../server/serve_options.ts";
 import { readIfExists } from "../certs/placed_files.ts";
+import { optionsOf } from "./existing_unit.ts";
 import type { InstalledNode } from "./installed_node.ts";
 import { type Machine, NOT_FOUND } from "./machine.ts";
 import { CONFIG_FILE, KEYS_FILE, LOCAL_DATA, readJsonObject, serveCommand } from "./node_directory.ts";
+
+/** Matches a line whose value systemd reads as written. It removes backslashes, and keeps trailing comments. */
+const ASSIGNMENT = /^[ \t]*(\w+)[ \t]*=[ \t]*(?:'([^']*)'|"([^"\\]*)"|([^\s"'\\]*))[ \t]*$/;
 
 export async function systemProblems(machine: Machine, source: string): Promise<string[]> {
   const instead = `run the node with: ${serveCommand(source)}`;
@@ -43,11 +47,8 @@ export function hasData(directory: string | undefined): boolean {
 /** @param unit the installed unit, which may have been set up by hand */
 export function dataProblems(node: InstalledNode, unit: string): string[] {
   const { source, configDirectory, service: { node: { dataDirectory } } } = node;
-  const installed = readJsonObject(join(configDirectory, CONFIG_FILE));
-  const previous = (option: string): string | undefined => {
-    const [, quoted, bare] = new RegExp(`"--${option}=([^"]+)"| --${option}[= ](\\S+)`).exec(unit) ?? [];
-    return quoted ?? bare ?? installed?.[option]?.toString();
-  };
+  const installed = { ...readJsonObject(join(configDirectory, CONFIG_FILE)), ...optionsOf(unit) };
+  const previous = (option: string): string | undefined => installed[option]?.toString();
   // The next step for most users is to delete the source directory.
   const local = join(source, LOCAL_DATA);
   const abandoned = [local, ...hasData(dataDirectory) ? [] : [previous("data")]].find(hasData);
@@ -106,18 +107,28 @@ export function bucketProblems(
   if (!service.hasBucket) return [];
   const path = join(configDirectory, KEYS_FILE);
   const variables = new Map([["HOME", home]]);
-  for (const line of (files.get(path) ?? readIfExists(path) ?? "").split("\n")) {
+  const origin = files.has(path) || !existsSync(path) ? join(source, KEYS_FILE) : path;
+  for (const [at, line] of (files.get(path) ?? readIfExists(path) ?? "").split(/\r\n?|\n/).entries()) {
+    if (/^\s*([#;]|$)/.test(line)) continue;
     if (/^\s*export\s/.test(line)) {
       return [`systemd ignores the "export" lines in ${KEYS_FILE}; write NAME=VALUE`];
     }
-    const [, name, , value = ""] = /^[ \t]*(\w+)\s*=\s*(["']?)(.*?)\2\s*$/.exec(line) ?? [];
-    if (name !== undefined) variables.set(name, value);
+    const [, name, singleQuoted, doubleQuoted, bare] = ASSIGNMENT.exec(line) ?? [];
+    // The message omits the line, which may contain a secret.
+    const failure = `Cannot use line ${at + 1} of ${origin}`;
+    if (name === undefined) {
+      return [
+        `${failure}: systemd may ignore or misread it; write NAME='VALUE', and put comments on separate lines`,
+      ];
+    }
+    if (name.startsWith("aws_")) return [`${failure}: names are case-sensitive; write ${name.toUpperCase()}`];
+    variables.set(name, singleQuoted ?? doubleQuoted ?? bare ?? "");
   }
   try {
     const allowsInstanceRole = service.node.archiveInstanceRole;
     readAwsSettings({ variable: (name) => variables.get(name), readFile: readIfExists, allowsInstanceRole });
     return [];
   } catch (error) {
-    return [`Cannot use the bucket with the variables in ${join(source, KEYS_FILE)}: ${messageOf(error)}`];
+    return [`Cannot use the bucket with the variables in ${origin}: ${messageOf(error)}`];
   }
 }

@@ -158,10 +158,11 @@ Deno.test("install takes over an empty data directory, and needs no keys without
   match(await machine.install(), /owner of the empty directory/);
 });
 
-Deno.test("install accepts moved data, and another node's directory while there is no data", async () => {
+Deno.test("install --replace accepts moved data, and another node's directory while there is no data", async () => {
   using machine = await ScriptedMachine.create();
   machine.write("var/lib/walraft/node.json", "data");
-  await machine.install();
+  await machine.assertRejected(/holds data from an unknown node/);
+  await machine.install({ replace: true });
   machine.remove("var/lib/walraft/node.json");
   await machine.install({ dir: "prod/node-2", replace: true });
   equal(machine.read("etc/walraft/cert.pem"), machine.read("prod/node-2/cert.pem"));
@@ -186,4 +187,57 @@ Deno.test("install stops a node that has not joined a cluster before it replaces
   deepEqual(machine.changes.slice(-3).map((line) => line.split(" ")[1]), ["stop", "enable", "restart"]);
   machine.write(UNIT, "# A unit of unknown origin may keep its data anywhere.");
   doesNotMatch(await machine.install({ replace: true }), /^stop/m);
+});
+
+Deno.test("install rejects the lines of archive.env that systemd would ignore or misread", async () => {
+  using machine = await ScriptedMachine.create();
+  const path = "prod/node-1/archive.env";
+  const keys = machine.read(path);
+  for (const line of ["AWS_REGION: x", "aws_region = x", "A=x # note", "A='x' # note", 'A="x', "A=x\\y"]) {
+    machine.write(path, keys + line);
+    await machine.assertRejected(/line 3 of .*archive.env/);
+  }
+  machine.write(path, `${keys}# note\r\n; note\n\r\nA = 'x\\ # "y'\r\nB="x y"\nC=x#$+/=\nno_proxy=`);
+  await machine.install();
+});
+
+Deno.test("install accepts files with a byte order mark", async () => {
+  using machine = await ScriptedMachine.create();
+  for (const path of [CONFIG, "prod/node-1/archive.env"]) machine.write(path, `\ufeff${machine.read(path)}`);
+  await machine.install();
+  match(machine.read("etc/walraft/archive.env"), /^AWS_/);
+});
+
+Deno.test("install loses neither the options nor the data of a manual installation", async () => {
+  using machine = await ScriptedMachine.create();
+  const options = { replace: true };
+  machine.write("old.json", JSON.stringify({ data: `${machine.root}/old`, memory: "2GiB", url: "unused" }));
+  machine.write("old/node.json", "data");
+  machine.write(
+    UNIT,
+    "# ExecStart=walraft serve --weight=2\nExecStart=deno run --config x main.ts serve --slow=1s \\\n" +
+      `  --bootstrap --retain 1d --shutdown-delay=5s "--config=${machine.root}/old.json"\n`,
+  );
+  await machine.assertRejected(/old holds a node's data/, options);
+  machine.edit(CONFIG, { data: `${machine.root}/old`, "slow-ms": 1000 });
+  await machine.assertRejected(/lacks: "memory", "retain";/, options);
+  machine.edit(CONFIG, { memory: "2GiB", retain: "1d" });
+  machine.write(`${UNIT}.d/override.conf`, "[Service]\nExecStart=\nExecStart=walraft serve\n");
+  await machine.assertRejected(/override.conf starts the node without/, options);
+  machine.write(`${UNIT}.d/override.conf`, "[Service]\nNice=1\n");
+  await machine.install(options);
+  machine.edit(CONFIG, { retain: undefined });
+  await machine.install(options);
+});
+
+Deno.test("install rejects a renewal that omits the node's host", async () => {
+  using machine = await ScriptedMachine.create();
+  const renew = (hosts: string) => runCommand("certs", `${machine.root}/prod`, "node-1", "--host", hosts);
+  for (const address of ["[fd00::4]:4001", "db1.test:4001", "a.db.test:4001"]) {
+    machine.edit(CONFIG, { "advertise-http": address });
+    await renew("balancer.test");
+    await machine.assertRejected(/is not valid for (fd00::4|db1.test|a.db.test)/);
+    await renew("balancer.test,fd00::4,DB1.test,*.db.test");
+    await machine.install({ dryRun: true });
+  }
 });

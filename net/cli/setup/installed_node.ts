@@ -3,6 +3,8 @@ import { existsSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
+import { parseHostPort } from "../../common/host_port.ts";
+import { withoutByteOrderMarks } from "../../common/secret_file.ts";
 import { trialProblem } from "../../common/tcp/credentials.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { openMemberTls, openTls, tokenVerifiers } from "../../node/credentials.ts";
@@ -12,6 +14,7 @@ import { checkConfig } from "./check_config.ts";
 import {
   CONFIG_FILE,
   filesOf,
+  isCertificateFor,
   jsonText,
   KEYS_FILE,
   LOCAL_DATA,
@@ -53,6 +56,7 @@ export async function readInstalledNode(source: string, root: string): Promise<I
     Deno.readTextFileSync,
   );
   const certificateName = await checkCredentials(node);
+  checkCertificateHost(node);
 
   const configDirectory = `${root}/etc/walraft`;
   const named = [...new Set(filesOf(config)), ...existsSync(join(source, KEYS_FILE)) ? [KEYS_FILE] : []];
@@ -64,7 +68,9 @@ export async function readInstalledNode(source: string, root: string): Promise<I
         `Cannot install ${name}: it is outside ${source}; move it there, or use an absolute path`,
       );
     }
-    files.set(path, Deno.readTextFileSync(join(source, name)));
+    const text = Deno.readTextFileSync(join(source, name));
+    // systemd ignores a variable that follows a byte order mark.
+    files.set(path, name === KEYS_FILE ? withoutByteOrderMarks(text) : text);
   }
   const installed = withFilesIn(configDirectory, config);
   const configPath = join(configDirectory, CONFIG_FILE);
@@ -99,4 +105,15 @@ async function checkCredentials(
   const problem = await trialProblem({ files: { ...raftTls, peerAuthority: raftTls.authority } });
   if (problem !== undefined) throw problem;
   return tls.name;
+}
+
+/** A separate certificate for clients is not checked, because it may name only a load balancer. */
+function checkCertificateHost({ tls, raftTls, advertiseHttp }: ServeOptions): void {
+  if (tls === undefined || tls.certificate !== raftTls?.certificate || advertiseHttp === undefined) return;
+  const { host } = parseHostPort(advertiseHttp, CONFIG_FILE);
+  if (isCertificateFor(Deno.readTextFileSync(tls.certificate), host)) return;
+  throw new UsageError(
+    `Cannot install ${tls.certificate}: it is not valid for ${host}, where clients reach the node; ` +
+      `run walraft certs again, and add --host ${host}`,
+  );
 }

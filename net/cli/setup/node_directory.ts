@@ -1,7 +1,10 @@
 /** The layout of a node's directory, which `init` writes and `install` reads. */
+import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
+import { isIP } from "node:net";
 import { join, resolve } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { withoutByteOrderMarks } from "../../common/secret_file.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { SERVE_OPTIONS } from "../../options/node/read_serve_options.ts";
 import { shellQuote } from "../backup/shell_word.ts";
@@ -24,7 +27,7 @@ export function readJsonObject(path: string): Config | undefined {
   const text = readIfExists(path);
   if (text === undefined) return undefined;
   try {
-    const value: unknown = JSON.parse(text);
+    const value: unknown = JSON.parse(withoutByteOrderMarks(text));
     if (value instanceof Object && !Array.isArray(value)) return value as Config;
     throw new Error("it must contain one JSON object");
   } catch (cause) {
@@ -34,6 +37,14 @@ export function readJsonObject(path: string): Config | undefined {
 
 export function jsonText(value: object): string {
   return `${JSON.stringify(value, null, 2)}\n`;
+}
+
+export function isCertificateFor(pem: string, host: string): boolean {
+  const certificate = new X509Certificate(withoutByteOrderMarks(pem));
+  if (isIP(host) !== 0) return Boolean(certificate.checkIP(host));
+  // Deno's `checkHost` is case-sensitive.
+  const names = certificate.subjectAltName?.toLowerCase().split(", ") ?? [];
+  return [host, host.replace(/^[^.]+/, "*")].some((name) => names.includes(`dns:${name.toLowerCase()}`));
 }
 
 /** Returns the paths of the files that a node with this configuration reads. */

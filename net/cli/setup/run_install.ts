@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { isWildcard, parseHostPort } from "../../common/host_port.ts";
 import { isOwnHost } from "../../node/own_member.ts";
@@ -5,6 +6,7 @@ import type { ServeOptions } from "../../server/serve_options.ts";
 import { PRIVATE, PUBLIC, readIfExists } from "../certs/placed_files.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { systemdUnit } from "../deployment/systemd_unit.ts";
+import { dropInProblems, lostOptionProblems } from "./existing_unit.ts";
 import type { InstallOptions } from "./install.ts";
 import { bucketProblems, dataProblems, hasData, portProblems, systemProblems } from "./install_checks.ts";
 import { InstallPlan } from "./install_plan.ts";
@@ -52,8 +54,8 @@ export async function runInstall(
   }
 
   // systemd keeps restarting a failing node, which could then start with a mix of old and new files.
-  const isOwnUnit = readIfExists(machine.root + UNIT_PATH)?.startsWith(UNIT_HEADER) ?? false;
-  const stops = isOwnUnit && plan.written.length > 0 && !(wasRunning && hasData(serve.dataDirectory));
+  const stops = hasOwnUnit(machine) && plan.written.length > 0 &&
+    !(wasRunning && hasData(serve.dataDirectory));
   const keepsRunning = wasRunning && !stops;
   const stop = { text: "stop walraft.service", run: () => mustRun(machine, "systemctl", "stop", "walraft") };
   const start = {
@@ -107,9 +109,23 @@ async function planInstall(
   const unit = systemdUnit(service, { installedCommand: [program] });
   await plan.addFile(unitPath, UNIT_HEADER + unit.slice(unit.search(/^\[Unit\]/m)), PUBLIC, "root");
   for (const problem of dataProblems(node, readIfExists(unitPath) ?? "")) plan.problems.push(problem);
+  if (!replace && !existsSync(unitPath) && hasData(service.node.dataDirectory)) {
+    plan.problems.push(
+      `${service.node.dataDirectory} holds data from an unknown node; if it is left over from another cluster, ` +
+        "move it away, and if it belongs to this node, pass --replace, which keeps the data",
+    );
+  }
+  for (const problem of dropInProblems(node, unitPath)) plan.problems.push(problem);
+  if (!hasOwnUnit(machine)) {
+    for (const problem of lostOptionProblems(node, unitPath)) plan.problems.push(problem);
+  }
   const home = user?.home ?? `${machine.root}/home/${USER}`;
   for (const problem of bucketProblems(node, home)) plan.problems.push(problem);
   return plan;
+}
+
+function hasOwnUnit({ root }: Machine): boolean {
+  return readIfExists(root + UNIT_PATH)?.startsWith(UNIT_HEADER) ?? false;
 }
 
 function failIfAny(problems: readonly string[]): void {

@@ -72,7 +72,7 @@ const INDIRECT = [
   "TABLE_SCHEMA COLLATE utf8_general_ci = 'in_a'",
   "CAST(TABLE_SCHEMA AS CHAR) = 'in_a'",
   "CAST(TABLE_SCHEMA AS BINARY) = 'in_a'",
-  "TABLE_SCHEMA <=> 'in_a'",
+  "TABLE_SCHEMA <=> 'in_a' AND (TABLE_TYPE = 'VIEW' OR TABLE_NAME = 't')",
   "(TABLE_SCHEMA, TABLE_NAME) = ('in_a', 't')",
   "(TABLE_NAME, TABLE_SCHEMA) IN (('u', 'none'), ('t', 'in_a'))",
   "CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = 'in_a.t'",
@@ -122,7 +122,15 @@ Deno.test("in a large fleet, a query that names its schema indirectly reads no o
   await fixture.fleet.execute("b", "IN-A", "CREATE TABLE t (n)");
   await a.expect(`${TABLES} AND LOWER(TABLE_SCHEMA) LIKE 'in_a'`, "IN-A|in_a", 0);
   await a.expect(`${TABLES} AND UPPER(TABLE_SCHEMA) = 'IN_B'`, "in_b", 0);
-  await a.expect(TABLES, 1152);
+  await a.expect(`${SCHEMATA} WHERE SCHEMA_NAME LIKE 'in!_b' ESCAPE '!'`, "in_b", 0);
+  const listings = [
+    TABLES,
+    "SELECT LOWER(TABLE_SCHEMA) = 'in_a' FROM information_schema.TABLES WHERE TABLE_NAME = 't'",
+    `${TABLES} AND NOT (TABLE_NAME = 't' AND LOWER(TABLE_SCHEMA) = 'in_a')`,
+    `${TABLES} AND LOWER(TABLE_SCHEMA) IN ('in_a', TABLE_NAME)`,
+    `${TABLES} AND LOWER(TABLE_SCHEMA) LIKE 'in!_c' ESCAPE '!'`,
+  ];
+  for (const sql of listings) await a.expect(sql, 1152);
 });
 
 Deno.test("a MySQL listing fails if an owner hides a database that the client's cluster grants", async () => {

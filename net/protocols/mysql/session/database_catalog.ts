@@ -77,9 +77,9 @@ export async function catalogFor(
     await known.lookUp(used, isUsable);
     return { ...complete, databases: [...known.databases].sort() };
   }
-  const indirect = indirectSchemas(text, parameters, readsEach && !isJoin);
+  const indirect = indirectSchemas(text, parameters);
   const narrowed = (names: string[]): string[] =>
-    indirect === undefined || names.length <= readsMax
+    indirect === undefined || !readsEach || names.length <= readsMax
       ? names
       : names.filter((name) => used.includes(name) || indirect.some((value) => resembles(value, name)));
   const all = await fleet?.listDatabases().catch(async (error) => {

@@ -20,8 +20,6 @@ export class TableLocks {
   readonly #locked = new Map<string, Locked>();
   /** Whether LOCK TABLES is in effect. If the statement named only system tables, no lock is held. */
   isActive = false;
-  /** Whether the locks are from FLUSH instead. */
-  isFlush = false;
 
   get(database: string): Locked | undefined {
     return this.#locked.get(database);
@@ -62,7 +60,6 @@ export class TableLocks {
     const locked = [...this.#locked.values()];
     this.#locked.clear();
     this.isActive = false;
-    this.isFlush = false;
     await Promise.all(locked.map(({ lock }) => lock.release()));
   }
 }

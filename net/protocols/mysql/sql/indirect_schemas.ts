@@ -1,7 +1,7 @@
 /** Finds the databases that a query names indirectly, as in `LOWER(TABLE_SCHEMA) = 'shop'` or `LIKE 'my_app'`. */
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { quoted } from "./literals.ts";
-import { comparedSchemas, hasOpenBranch, schemataOf } from "./schema_condition.ts";
+import { comparedSchemas, requiredSchemas, schemataOf } from "./schema_condition.ts";
 
 const NAME = '[\\w.`"]';
 const COLUMN = `(${NAME}*(?:_SCHEMA|SCHEMA_NAME)[\`"]?)`;
@@ -19,17 +19,14 @@ const ROW_COMPARISON = new RegExp(
 /**
  * Returns strings of which every database in the result must resemble one, or undefined if the query is a listing.
  * @param text the output of `translate`
- * @param readsEach whether the query also reads the tables that describe each database
  */
-export function indirectSchemas(
-  text: string,
-  parameters: readonly SqlParameter[],
-  readsEach: boolean,
-): string[] | undefined {
+export function indirectSchemas(text: string, parameters: readonly SqlParameter[]): string[] | undefined {
   const direct = withDirectComparisons(text);
-  const schemata = schemataOf(direct, parameters);
-  if (schemata === undefined || (readsEach && hasOpenBranch(direct, parameters))) return undefined;
-  const values = [...schemata, ...comparedSchemas(direct, parameters).map(({ value }) => value)];
+  if (requiredSchemas(direct, parameters, /./) === undefined) return undefined;
+  const values = [
+    ...schemataOf(direct, parameters) ?? [],
+    ...comparedSchemas(direct, parameters).map(({ value }) => value),
+  ];
   if (values.some((value) => value.includes("%"))) return undefined;
   return values.map((value) => value.replaceAll("\\", ""));
 }

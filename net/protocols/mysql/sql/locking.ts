@@ -23,7 +23,7 @@ export type Locking =
   & (
     /** FOR UPDATE is exclusive. FOR SHARE and LOCK IN SHARE MODE are not. */
     | { readonly kind: "rows"; readonly isExclusive: boolean; readonly skipsLocked?: true }
-    | { readonly kind: "tables"; readonly tables: readonly LockedTable[]; readonly isFlush?: boolean }
+    | { readonly kind: "tables"; readonly tables: readonly LockedTable[] }
     /** FLUSH TABLES WITH READ LOCK. */
     | { readonly kind: "global" }
     | { readonly kind: "unlock" }
@@ -122,7 +122,7 @@ function flushLock(tokens: Tokens): Locking | undefined {
       isLocal: false,
     };
   });
-  return tables.length === 0 ? { kind: "global" } : { kind: "tables", tables, isFlush: true };
+  return tables.length === 0 ? { kind: "global" } : { kind: "tables", tables };
 }
 
 function lockedTable(tokens: Tokens): LockedTable {

@@ -117,34 +117,50 @@ function likeOperand(pattern: string): Omit<ComparedSchema, "at"> {
 
 /** Returns the only names that a query's rows of SCHEMATA can have, or undefined if it may need any row. */
 export function schemataOf(text: string, parameters: readonly SqlParameter[]): string[] | undefined {
+  return requiredSchemas(text, parameters, /^SCHEMATA$/, /^SCHEMA_NAME$/);
+}
+
+/**
+ * Returns the values to which a term of the WHERE clause limits a column, or undefined if no term does.
+ * @param tables matches the tables of `information_schema` to examine. Without any, the result is empty.
+ */
+export function requiredSchemas(
+  text: string,
+  parameters: readonly SqlParameter[],
+  tables: RegExp,
+  column: RegExp = SCHEMA_COLUMN,
+): string[] | undefined {
   const tokens = foldedTokens(text, parameters);
   const words = tokens.map(wordOf);
-  const table = words.findIndex((word, at) => word === "SCHEMATA" && words[at - 2] === "INFORMATION_SCHEMA");
+  const table = words.findIndex((word, at) => tables.test(word) && words[at - 2] === "INFORMATION_SCHEMA");
   if (table < 0) return [];
   const where = words.indexOf("WHERE", table);
   const isSimple = words.every((word, at) =>
-    at <= table || !/^(?:OR|BETWEEN|CASE|SELECT|SCHEMATA)$/.test(word) || words[at + 1] === "."
+    at <= table || !/^(?:SELECT|SCHEMATA)$/.test(word) || words[at + 1] === "."
   );
   if (where < 0 || !isSimple) return undefined;
-  for (let at = where, depth = 0; at < words.length && depth >= 0 && !ENDS_WHERE.test(words[at]!); at += 1) {
+  let found: string[] | undefined;
+  for (let at = where, depth = 0; at < words.length && depth >= 0; at += 1) {
     depth += tokens[at] === "(" ? 1 : tokens[at] === ")" ? -1 : 0;
+    if (depth > 0) continue;
+    if (ENDS_WHERE.test(words[at]!)) break;
+    if (/^(?:OR|BETWEEN|CASE)$/.test(words[at]!)) return undefined;
     // SHOW DATABASES renames the column.
-    if (depth > 0 || !/^(?:SCHEMA_NAME|DATABASE)$/.test(words[at]!) || !COMPARES.test(words[at + 1] ?? "")) {
+    if (!(column.test(words[at]!) || words[at] === "DATABASE") || !COMPARES.test(words[at + 1] ?? "")) {
       continue;
     }
     const operands = valuesFrom(tokens, at + 2);
     const before = words[at - (words[at - 1] === "." ? 3 : 1)];
-    const after = words[at + 2 + operands.length + (tokens[at + 2] === "(" ? 2 : 0)] ?? "AND";
-    if (!/^(?:WHERE|AND)$/.test(before!) || !(/^(?:AND|ESCAPE|\))$/.test(after) || ENDS_WHERE.test(after))) {
-      continue;
-    }
+    const end = at + 2 + operands.length + (tokens[at + 2] === "(" ? 2 : 0);
+    const after = words[words[end] === "ESCAPE" && tokens[end + 1] === "'\\'" ? end + 2 : end] ?? "AND";
+    if (!/^(?:WHERE|AND)$/.test(before!) || !(/^(?:AND|\))$/.test(after) || ENDS_WHERE.test(after))) continue;
     const values = operands.filter((token) => token !== ",").map((token) => textOf(token, parameters));
     if (!values.every((value) => value !== undefined)) continue;
-    if (words[at + 1] !== "LIKE") return values;
     const { value, isPattern } = likeOperand(values[0] ?? "");
-    if (!isPattern) return [value];
+    if (words[at + 1] !== "LIKE") found ??= values;
+    else if (!isPattern) found ??= [value];
   }
-  return undefined;
+  return found;
 }
 
 /** Returns the table name if a query without joins or subqueries requires `TABLE_NAME = value`. */

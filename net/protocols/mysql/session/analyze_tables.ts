@@ -9,6 +9,7 @@ import { only } from "../sql/client_statement.ts";
 import type { Analysis, NotAnalyzed } from "../sql/forms/maintenance.ts";
 import { quotedName } from "../sql/literals.ts";
 import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
+import { FlushLockHeld } from "./flush_locks.ts";
 import { withinWait } from "./writer_wait.ts";
 
 type Deps = Pick<ClientTransactionsDeps, "principal"> & {
@@ -34,7 +35,7 @@ function reasonToSkip({ principal, transactions, database }: Deps): string | und
     transactions.requireWritePermission(database);
     return undefined;
   } catch (error) {
-    if (!(error instanceof MysqlFailure)) throw error;
+    if (!(error instanceof MysqlFailure) || error instanceof FlushLockHeld) throw error;
     return `Not analyzed: ${error.message}`;
   }
 }

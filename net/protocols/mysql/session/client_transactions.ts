@@ -295,18 +295,13 @@ export class ClientTransactions {
 
   /** Takes or releases the locks that a statement specifies. */
   async lock(statement: ClientStatement, locking: Locking, signal: CancelSignal): Promise<void> {
-    const isFlush = locking.kind === "global" || (locking.kind === "tables" && locking.isFlush);
-    if (isFlush && this.#tables.isActive && !this.#tables.isFlush) {
-      return void this.warnings.push(FLUSH_IGNORED);
-    }
     switch (locking.kind) {
       case "rows":
         return await this.#lockRows(statement, locking, signal);
       case "tables":
         return await this.#lockTables(locking, signal);
       case "global":
-        await this.#commitAndUnlock();
-        return await this.#snapshots.lockAll(this.#database, signal);
+        return await this.#flush(locking, signal);
       case "unlock":
         return await this.unlock();
     }
@@ -367,7 +362,9 @@ export class ClientTransactions {
   }
 
   async #unlockTables(): Promise<void> {
-    if (this.#tables.isActive) await Promise.all([this.#tables.release(), this.#snapshots.unlock()]);
+    if (this.#tables.isActive || this.#snapshots.hasTableFlush) {
+      await Promise.all([this.#tables.release(), this.#snapshots.unlock()]);
+    }
   }
 
   /** Takes the write lock for a locking read. A client that cannot write never blocks other writers. */
@@ -401,7 +398,7 @@ export class ClientTransactions {
 
   /** Runs LOCK TABLES. A client that cannot write gets a snapshot, even if it requests a write lock. */
   async #lockTables(
-    { tables, waitSeconds, isFlush = false }: Locking & { kind: "tables" },
+    { tables, waitSeconds }: Locking & { kind: "tables" },
     signal: CancelSignal,
   ): Promise<void> {
     await this.#commitAndUnlock();
@@ -425,12 +422,21 @@ export class ClientTransactions {
       const lock = await this.#waitFor(take, database, seconds, signal);
       return { lock, session: this.#open(database, lock) };
     });
-    this.#tables.isFlush = isFlush;
     if (!hasSnapshot) return;
     await this.#snapshots.lockSome(recorded, signal).catch(async (error) => {
       await this.#unlockTables();
       throw error;
     });
+  }
+
+  async #flush({ databases }: Locking & { kind: "global" }, signal: CancelSignal): Promise<void> {
+    if (this.#tables.isActive) return void this.warnings.push(FLUSH_IGNORED);
+    await this.#commitAndUnlock();
+    const named: [string, LogIndex][] = [];
+    for (const database of new Set(databases.map((name) => name ?? this.#database))) {
+      named.push([database, isSystemSchema(database) ? 0 : await this.#changeIndex(database)]);
+    }
+    await this.#snapshots.lockAll(this.#database, named, signal);
   }
 
   async #changeIndex(database: string): Promise<LogIndex> {
@@ -489,7 +495,7 @@ export class ClientTransactions {
 
   /** Whether FLUSH has taken a read lock. */
   get hasFlushLock(): boolean {
-    return this.#snapshots.hasGlobalLock || this.#tables.isFlush;
+    return this.#snapshots.hasGlobalLock;
   }
 
   /** Runs UNLOCK TABLES. */

@@ -43,6 +43,8 @@ export class SessionSnapshots {
   readonly #openSession: (database: string) => Session;
   /** The snapshot of FLUSH TABLES WITH READ LOCK. */
   #ofLock: ConsistentSnapshot | undefined;
+  /** Whether that lock is recorded for every database. */
+  #coversAll = false;
   /** After a failed start, queries fail too, because some dump tools ignore the first error. */
   #ofTransaction: ConsistentSnapshot | "failed" | undefined;
 
@@ -64,21 +66,26 @@ export class SessionSnapshots {
     return this.hasGlobalLock || this.#ofTransaction !== undefined;
   }
 
-  /** Runs FLUSH TABLES WITH READ LOCK. */
-  async lockAll(current: string, signal: CancelSignal): Promise<void> {
-    if (this.hasGlobalLock) return await this.lockSome([], signal);
+  /**
+   * Runs FLUSH TABLES WITH READ LOCK.
+   * @param named the only databases to record, if the statement names tables
+   */
+  async lockAll(current: string, named: ReadLock["databases"], signal: CancelSignal): Promise<void> {
+    if (this.#coversAll) return await this.lockSome([], signal);
     const present = await this.#deps.readLocks.holdPresent(this.#account, true);
     const snapshot = new ConsistentSnapshot(this.#deps, { ...present, locks: [] });
     try {
       await this.#lockedSession(current).then((session) => snapshot.openFirst(current, session, signal))
         .catch(ignoreUnusable);
-      await this.#record({ ...snapshot.state, clusters: await this.#deps.fleet?.logIndexes() }, signal);
+      if (named.length > 0) await this.lockSome(named, signal);
+      else await this.#record({ ...snapshot.state, clusters: await this.#deps.fleet?.logIndexes() }, signal);
     } catch (error) {
       snapshot.release();
       await this.lockedReads.close();
       throw error;
     }
     this.#ofLock = snapshot;
+    this.#coversAll = named.length === 0;
   }
 
   /** Reports that LOCK TABLES took snapshots, and records the given ones. */
@@ -100,10 +107,16 @@ export class SessionSnapshots {
     }
   }
 
+  /** As in MySQL, BEGIN and LOCK TABLES end a FLUSH that named tables. */
+  get hasTableFlush(): boolean {
+    return this.hasGlobalLock && !this.#coversAll;
+  }
+
   /** Releases the global lock or the record of LOCK TABLES. An open transaction keeps its snapshot. */
   async unlock(): Promise<void> {
     if (this.#ofLock !== this.#ofTransaction) this.#ofLock?.release();
     this.#ofLock = undefined;
+    this.#coversAll = false;
     await Promise.all([this.lockedReads.close(), this.#deps.readLocks.remove(this.#deps.connectionId)]);
   }
 

@@ -106,6 +106,7 @@ Deno.test("a connection's own write releases the read lock of FLUSH, with a warn
   const writes = [
     "UPDATE t SET id = 1",
     "CREATE TABLE IF NOT EXISTS u (n INT)",
+    "ANALYZE TABLE t",
     "BEGIN IMMEDIATE",
     "LOCK TABLES t WRITE",
     "SELECT n FROM t FOR UPDATE",
@@ -124,7 +125,10 @@ Deno.test("a connection's own write releases the read lock of FLUSH, with a warn
       await client.run("COMMIT", "UNLOCK TABLES");
     }
     await client.run(lock, "SET autocommit = 0", "SELECT n FROM t", "DELETE FROM t", "ROLLBACK");
-    await client.run("SET autocommit = 1", lock, "BEGIN", `UPDATE t SET n = ${++n}`, "COMMIT");
+    await client.run(lock, "SELECT n FROM t");
+    await writer.run(`UPDATE t SET n = ${++n}`);
+    await client.expect("UPDATE t SET n = 0", 1213);
+    await client.run("ROLLBACK", "SET autocommit = 1", lock, "BEGIN", `UPDATE t SET n = ${++n}`, "COMMIT");
     await writer.expect("SELECT n FROM t", String(n));
 
     // FLUSH does not replace the locks of LOCK TABLES.

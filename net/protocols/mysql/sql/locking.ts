@@ -24,8 +24,8 @@ export type Locking =
     /** FOR UPDATE is exclusive. FOR SHARE and LOCK IN SHARE MODE are not. */
     | { readonly kind: "rows"; readonly isExclusive: boolean; readonly skipsLocked?: true }
     | { readonly kind: "tables"; readonly tables: readonly LockedTable[] }
-    /** FLUSH TABLES WITH READ LOCK. */
-    | { readonly kind: "global" }
+    /** FLUSH TABLES WITH READ LOCK or FOR EXPORT. `databases` has one entry for each table that it names. */
+    | { readonly kind: "global"; readonly databases: readonly LockedTable["database"][] }
     | { readonly kind: "unlock" }
   )
   & {
@@ -106,23 +106,14 @@ function tableLocks(tokens: Tokens): Locking {
   return { kind: "tables", tables, waitSeconds };
 }
 
-/** With a list of tables, WITH READ LOCK and FOR EXPORT act like LOCK TABLES … READ. */
 function flushLock(tokens: Tokens): Locking | undefined {
   const end = tokens.findIndex((_, at) =>
     isNext(tokens, at, "WITH", "READ") || isNext(tokens, at, "FOR", "EXPORT")
   );
   if (end < 0) return undefined;
   const names = listOf(tokens.slice(tokens.findIndex(({ word }) => TABLES.test(word)) + 1, end));
-  const tables = names.map((part): LockedTable => {
-    const { database, table } = tableNameAt(part, 0);
-    return {
-      database: database && nameOf(database),
-      name: nameOf(table),
-      isExclusive: false,
-      isLocal: false,
-    };
-  });
-  return tables.length === 0 ? { kind: "global" } : { kind: "tables", tables };
+  const databases = names.map((part) => tableNameAt(part, 0).database);
+  return { kind: "global", databases: databases.map((database) => database && nameOf(database)) };
 }
 
 function lockedTable(tokens: Tokens): LockedTable {

@@ -178,7 +178,8 @@ Deno.test("parseCommandLine() prefers flag, then environment, then file, then de
 
 Deno.test("parseCommandLine() reports errors in the config file", () => {
   const files = {
-    "unknown.json": '{"dta":"d"}',
+    // A byte order mark is not an error.
+    "unknown.json": '\ufeff{"dta":"d"}',
     "snake.json": '{"http_port":1}',
     "kind.json": '{"heartbeat-ms":"soon"}',
     "array.json": "[]",

@@ -198,6 +198,8 @@ export async function inferredTypes(db: Database, tx: Transaction, city: City): 
   await db.execute("", "Oslo");
   const arrays = await db.execute(sql<City>``, undefined, { rows: "arrays" });
   same<typeof arrays, ExecuteResult<SqlRowArray>>();
+  const withParameter = await db.execute("", { rows: city.name }, { rows: "arrays" });
+  same<typeof withParameter, ExecuteResult<SqlRowArray & SqlRow>>();
   const { results: [cities, plain] } = await db.batch([sql<City>``, ""]);
   cities.rows satisfies City[];
   same<typeof plain.rows, SqlRow[]>();

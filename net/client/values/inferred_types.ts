@@ -35,11 +35,12 @@ type Choose<Key extends string, Special, Usual> = ({ special: Special } & { [key
 
 /**
  * A method's second argument: parameters, which may include dates, or the options that follow a template. A mock or
- * wrapper still sees only `SqlParameters`. The member with `rows` lets TypeScript infer `Format`.
+ * wrapper still sees only `SqlParameters`. The member with `rows` lets TypeScript infer `Format`. Its conditional
+ * type gives the third argument priority over a parameter named `rows`.
  */
 export type AfterText<Given, Row, Options, Format extends string> =
   | ParametersLike<Given, Row>
-  | { readonly rows: Format }
+  | { readonly rows: [Format] extends [never] ? never : Format }
   | Choose<unknown extends Given ? string : "special", Options | WithDates<Given>, never>;
 type WithDates<Given> =
   | readonly SqlArgument[]

@@ -234,6 +234,11 @@ function toRequest(
 }
 
 function toResponse(attempt: Attempt, response: ResponseHead, text: string): Json {
+  const { method, openSink } = attempt.call;
+  // A proxy that drops the body would otherwise produce a result with no rows.
+  if (text === "" && response.status === 200 && method === "POST" && openSink === undefined) {
+    throw invalidResponse(attempt, response.status, "has no body", undefined);
+  }
   let value: unknown;
   try {
     value = text === "" ? {} : JSON.parse(attempt.call.marksReals ? markReals(text) : text);

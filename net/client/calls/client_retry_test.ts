@@ -493,3 +493,10 @@ Deno.test("uploads and long writes without a key wait for a node that pauses", a
     assert.deepEqual([(await call).index, a.seen(path).length], [3, 1]);
   }
 });
+
+Deno.test("an empty response is neither an empty result nor a commit", async () => {
+  const fetch = () => Promise.resolve(new Response(""));
+  const db = new Client("http://a", { discover: false, attemptsMax: 1, fetch }).database("main");
+  await assert.rejects(db.query("SELECT 1"), { code: "invalid_answer" });
+  await assert.rejects(db.execute("DELETE FROM t"), { code: "invalid_answer", mayHaveCommitted: true });
+});

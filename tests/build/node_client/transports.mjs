@@ -137,6 +137,7 @@ testBoth("compressed responses and early hints are understood", async ({ db, ste
     encoded("deflate", zlib.deflateSync(RESULT)),
     encoded("deflate", zlib.deflateRawSync(RESULT)),
     encoded("gzip, br", zlib.brotliCompressSync(zlib.gzipSync(RESULT))),
+    encoded("gzip", zlib.gzipSync(RESULT, { finishFlush: zlib.constants.Z_SYNC_FLUSH })),
     encoded("identity", RESULT),
     (response) => response.writeEarlyHints({ link: "</a>; rel=preload" }, () => response.end(RESULT)),
   );

@@ -16,7 +16,9 @@ interface Decoder extends BodyReceiver {
 }
 
 /** The decoder factories of `node:zlib`, which vary by version. */
-export type Zlib = { readonly [factory: string]: (() => Decoder) | undefined };
+export type Zlib = {
+  readonly [factory: string]: ((options: { finishFlush: number }) => Decoder) | undefined;
+};
 
 const FACTORIES: ReadonlyMap<string, string> = new Map([
   ["gzip", "createGunzip"],
@@ -27,6 +29,9 @@ const FACTORIES: ReadonlyMap<string, string> = new Map([
 ]);
 /** Each decoder takes memory. `fetch` has the same limit. */
 const CODINGS_MAX = 5;
+/** Like `fetch`, these modes accept a body without its trailer. A body that lacks data still fails as JSON. */
+const Z_SYNC_FLUSH = 2;
+const BROTLI_OR_ZSTD_FLUSH = 1;
 
 /** Returns the receiver for a body with this `content-encoding`. A body with an unknown coding is passed on as it is. */
 export function decoding(zlib: Zlib, header: string | null, destination: Destination): BodyReceiver {
@@ -51,7 +56,8 @@ function decodingWith(
   const start = (firstByte: number): Decoder => {
     // Some servers omit the zlib header, whose low bits are always 8.
     const isRaw = factory === "createInflate" && (firstByte & 0x0f) !== 8;
-    return zlib[isRaw ? "createInflateRaw" : factory]!()
+    const finishFlush = /Brotli|Zstd/.test(factory) ? BROTLI_OR_ZSTD_FLUSH : Z_SYNC_FLUSH;
+    return zlib[isRaw ? "createInflateRaw" : factory]!({ finishFlush })
       .on("data", (chunk: Uint8Array) => destination.hasFailed ? decoder?.destroy() : next.write(chunk))
       .on("end", () => next.end())
       .on("error", (error: unknown) => destination.fail(error));

@@ -214,12 +214,7 @@ export class Database {
     const target = this[QUERY_TARGET];
     const { statement, options: own } = readArguments<QueryOptions>(this.#defaults, text, params, options);
     checkOptions("query", own);
-    return rowStream(
-      target,
-      statement,
-      own.signal,
-      (trace) => databaseBatches(target, statement, own, trace),
-    );
+    return rowStream(target, statement, own.signal, databaseBatches(target, statement, own));
   }
 
   /**

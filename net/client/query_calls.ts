@@ -89,7 +89,7 @@ export function toQueryCall(
   statement: SqlStatement,
   options: QueryOptions,
   toNodeMs: ToNodeMs,
-  trace: CallTrace,
+  trace?: CallTrace,
 ): Call {
   const { defaults, path } = target;
   const level = levelOf(target, options);

@@ -1,4 +1,5 @@
 /** Implements `Database.stream`, over `POST /v1/databases/{database}/stream`. */
+import type { Call } from "../calls/attempt.ts";
 import { downloadStream, joinedText } from "../calls/bounded_body.ts";
 import type { CallTrace } from "../calls/call_trace.ts";
 import { streamLost } from "../calls/event_reader.ts";
@@ -19,17 +20,21 @@ const RUNS_MAX = 3;
 const NEWLINE = 0x0a;
 const CLOSING_BRACE = 0x7d;
 
-export async function* databaseBatches<Row extends object>(
+/** Encodes the request immediately, because the caller may change its parameters before it reads the first row. */
+export function databaseBatches<Row extends object>(
   target: QueryTarget,
   statement: SqlStatement,
   options: QueryOptions,
-  trace: CallTrace,
+): (trace: CallTrace) => AsyncGenerator<Row[]> {
+  const call = toQueryCall(target, statement, options, toNodeTimeoutMs);
+  return (trace) => batchesOf<Row>(target, { ...call, path: `${target.path}/stream`, trace }, options);
+}
+
+async function* batchesOf<Row extends object>(
+  { runner }: QueryTarget,
+  call: Call,
+  options: QueryOptions,
 ): AsyncGenerator<Row[]> {
-  const { runner } = target;
-  const call = {
-    ...toQueryCall(target, statement, options, toNodeTimeoutMs, trace),
-    path: `${target.path}/stream`,
-  };
   for (let runs = 1;; runs++) {
     // The runner has already retried a request that gets no response.
     let mayRerun = false;

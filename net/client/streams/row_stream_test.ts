@@ -121,3 +121,15 @@ Deno.test("a slow consumer keeps its result alive", async () => {
   await cluster.finish(tx.commit());
   await cluster.close();
 });
+
+Deno.test("a stream binds the values that its parameters had when it was created", () =>
+  ClientCluster.with(1, SCHEMA, async ({ db }) => {
+    const tx = await db.begin({ mode: "read" });
+    for (const target of [db, tx]) {
+      const params = { a: 1 };
+      const rows = target.stream("SELECT :a AS a", params);
+      params.a = 2;
+      deepStrictEqual(await Array.fromAsync(rows), [{ a: 1 }]);
+    }
+    await tx.rollback();
+  }));

@@ -5,6 +5,7 @@ import { runLongCall } from "./calls/long_call.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { vacuums } from "./values/call_arguments.ts";
 import { checkOptions } from "./values/method_options.ts";
+import { validOrIgnored } from "./values/option_checks.ts";
 import { toStatementJson } from "./values/json_values.ts";
 import { toNumber, toStatementResult, toWriteFacts } from "./values/results.ts";
 import type {
@@ -87,7 +88,7 @@ function write(
   const text = JSON.stringify({
     ...fields,
     // Send these only when set, because older nodes reject them.
-    ...(guard === true ? { guard } : {}),
+    ...(validOrIgnored(call, "guard", guard, [true, false]) ? { guard } : {}),
     ...(dryRun ? { dry_run: true } : {}),
     rows: "arrays",
   });

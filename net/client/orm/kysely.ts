@@ -18,10 +18,11 @@ import {
   type TransactionSettings,
 } from "kysely";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { keywordOf, statementsOf } from "../../../core/sql_text/statements.ts";
+import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import type { Database } from "../database.ts";
 import type { ExplicitTransaction } from "../transactions/explicit_transaction.ts";
+import { isCertainlyRead } from "../values/call_arguments.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import type { CallOptions, SqlParameters } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
@@ -233,10 +234,6 @@ function isRead(sql: string): boolean {
 function needsPlainQuery(error: unknown): boolean {
   return isWalraftError(error) &&
     !/^(?:sql_error|cancelled|timeout|statement_timeout|network_error)$/.test(error.code);
-}
-
-function isCertainlyRead(sql: string): boolean {
-  return keywordOf(sql) !== "PRAGMA" && statementsOf(sql).next().value?.kind === "read";
 }
 
 function connectionOf<Tables>(pinned: Kysely<Tables>): Promise<Connection> {

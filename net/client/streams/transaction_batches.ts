@@ -17,13 +17,14 @@ export interface CursorRequests {
   open(): Promise<RowPart | HranaResult>;
   send(request: Json): Promise<unknown>;
   readonly runtime: Pick<Runtime, "startTimer">;
+  readonly signal: AbortSignal | undefined;
 }
 
 /** A node closes a transaction after a minute without a request. */
 const KEEPALIVE_MS = 20_000;
 
 export async function* transactionBatches<Row extends object>(
-  { open, send, runtime }: CursorRequests,
+  { open, send, runtime, signal }: CursorRequests,
   options: QueryOptions,
 ): AsyncGenerator<Row[]> {
   const first = await open();
@@ -39,7 +40,6 @@ export async function* transactionBatches<Row extends object>(
     // If this fails, the transaction has ended, which releases the result too.
     if (part.cursor !== undefined) await send({ type: "close_rows", cursor: part.cursor }).catch(() => {});
   };
-  const { signal } = options;
   signal?.addEventListener("abort", release);
   const result = new RowLines<Row>(options);
   try {

@@ -27,7 +27,7 @@ export function streamOptions(
     guard,
     key: defaults.idempotencyKeys ? runtime.newIdempotencyKey() : undefined,
     signal,
-    deadlineMs: runtime.nowMs() + (timeoutMs ?? defaults.timeoutMs),
+    deadlineMs: runtime.nowMs() + Number(timeoutMs ?? defaults.timeoutMs),
   };
 }
 

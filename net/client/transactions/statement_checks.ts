@@ -1,12 +1,18 @@
 import { meansEveryRow } from "../../../core/sql_text/every_row.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { warnOnce } from "../../common/warn_once.ts";
 import { isTransactionControl } from "../values/call_arguments.ts";
-import type { SqlStatement } from "../values/row_types.ts";
+import { validOrIgnored } from "../values/option_checks.ts";
+import type { CallOptions, SqlStatement } from "../values/row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import { type HranaStatement, toHranaStatement } from "./hrana_values.ts";
 
 /** Encodes the statements of one call. Throws WalraftError if the transaction must not run one of them. */
-export function checkedStatements(statements: readonly SqlStatement[], isGuarded: boolean): HranaStatement[] {
+export function checkedStatements(
+  statements: readonly SqlStatement[],
+  guard: boolean | undefined,
+): HranaStatement[] {
+  const isGuarded = validOrIgnored("a transaction", "guard", guard, [true, false]);
   const isList = statements.length > 1;
   return statements.map((statement, i) => {
     const { sql } = statement;
@@ -37,4 +43,22 @@ export function checkedStatements(statements: readonly SqlStatement[], isGuarded
     }
     return toHranaStatement(statement, isList ? `statements[${i}].params` : "params");
   });
+}
+
+/** Returns a statement's own limits. An unusable one only causes a warning, because 0.8.0 ignored both options. */
+export function statementLimits(
+  options: CallOptions,
+): { signal: AbortSignal | undefined; timeoutMs: number } {
+  // A database's methods also accept a numeric string, such as an environment variable.
+  let timeoutMs = Number(options.timeoutMs ?? Infinity);
+  if (Number.isNaN(timeoutMs)) {
+    warnOnce('tx methods ignore the option "timeoutMs" unless it is a number');
+    timeoutMs = Infinity;
+  }
+  let signal = options.signal ?? undefined;
+  if (signal !== undefined && typeof signal.addEventListener !== "function") {
+    warnOnce('tx methods ignore the option "signal" unless it is an AbortSignal');
+    signal = undefined;
+  }
+  return { signal, timeoutMs };
 }

@@ -2,6 +2,7 @@ import { callText } from "../../../core/sql_text/call_statement.ts";
 import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { reported, type ReportTarget } from "../call_reports.ts";
 import {
+  isCertainlyRead,
   oneOf,
   readArguments,
   toStatement,
@@ -24,7 +25,7 @@ import { validOrIgnored } from "../values/option_checks.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
 import { type HranaResult, type HranaStatement, toStatementResult } from "./hrana_values.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
-import { checkedStatements } from "./statement_checks.ts";
+import { checkedStatements, statementLimits } from "./statement_checks.ts";
 import { moduleCalls, type PrintOptions, type UnknownModule } from "../module_calls.ts";
 import type { ModuleCalls } from "../procedures/procedure_types.ts";
 import type {
@@ -109,8 +110,13 @@ export class Transaction {
     params?: AfterText<Given, Row, Omit<TransactionCallOptions, "rows">, _Format>,
     options?: Omit<TransactionCallOptions, "rows">,
   ): Promise<Row | undefined> {
-    // An options object that is shared with other calls may ask for arrays.
-    return (await this.run<Row, Given>(text, params, options && { ...options, rows: "objects" })).rows[0];
+    // An options object that is shared with other calls may ask for arrays, or for a dry run of their writes.
+    const own = options && {
+      ...options,
+      rows: "objects" as const,
+      ...isCertainlyRead(typeof text === "string" ? text : text.sql) && { dryRun: false },
+    };
+    return (await this.run<Row, Given>(text, params, own)).rows[0];
   }
 
   /** Like `Database.stream`. Once the transaction has written or taken the write lock, the whole result is fetched. */
@@ -128,18 +134,20 @@ export class Transaction {
       given,
     );
     checkOptions("tx.run", options);
-    const { signal, timeoutMs, guard = settings.guard } = options;
-    const encoded = checkedStatements([statement], guard === true).map((each) => ({
+    const { guard = settings.guard } = options;
+    const { signal, timeoutMs } = statementLimits(options);
+    const encoded = checkedStatements([statement], guard).map((each) => ({
       ...each,
       stream_rows: true,
     }));
     return rowStream(settings, statement, signal, (trace) => {
-      const deadline = (): number => runtime.nowMs() + (timeoutMs ?? Infinity);
+      const deadline = (): number => runtime.nowMs() + timeoutMs;
       const call = { trace, signal, deadlineMs: deadline() };
       return transactionBatches<RowAs<Format, Row>>({
         open: async () => (await this.#inTurn(() => this.#stream.run(encoded, call)))[0]!,
         send: (request) => this.#inTurn(() => this.#stream.send!(request, deadline())),
         runtime,
+        signal,
       }, options);
     });
   }
@@ -198,10 +206,11 @@ export class Transaction {
     foreignKeys: ForeignKeyOptions["foreignKeys"] = "on",
   ): Promise<{ results: StatementResult<Row>[] }> {
     const settings = this.#settings;
-    const { signal, timeoutMs, guard = settings.guard } = options;
-    const deadlineMs = settings.runner.runtime.nowMs() + (timeoutMs ?? Infinity);
+    const { guard = settings.guard } = options;
+    const { signal, timeoutMs } = statementLimits(options);
+    const deadlineMs = settings.runner.runtime.nowMs() + timeoutMs;
     return await reported(settings, statements, options, async (trace) => {
-      const encoded = checkedStatements(statements, guard === true);
+      const encoded = checkedStatements(statements, guard);
       const call = { trace, signal, deadlineMs };
       const results = await this.#inTurn(() =>
         foreignKeys === "on"

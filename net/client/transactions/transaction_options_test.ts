@@ -126,3 +126,20 @@ Deno.test("a statement's own timeout releases the write lock", () =>
     await db.execute(INSERT, [], { timeoutMs: 1_000 });
     await rejects(tx.commit(), { code: "timeout" });
   }));
+
+Deno.test("options that 0.8.0 ignored harmlessly do not fail a statement", () =>
+  withCluster(async ({ db }) => {
+    const unrelated = { guards: ["admin"], foreignKey: "user_id" } as never;
+    const limits = [{ timeoutMs: "5000" }, { timeoutMs: NaN }, { signal: "SIGTERM" }] as never[];
+    const tx = await db.begin(unrelated);
+    for (const options of [unrelated, ...limits]) {
+      await tx.execute(INSERT, [], options);
+      await tx.batch([INSERT], options);
+      deepStrictEqual(await Array.fromAsync(tx.stream("SELECT 1 AS a", [], options)), [{ a: 1 }]);
+    }
+    deepStrictEqual(await tx.first("SELECT 1 AS a", [], { dryRun: true } as never), { a: 1 });
+    await rejects(tx.execute(INSERT, [], { guards: true } as never), /did you mean "guard"/);
+    await rejects(tx.batch([INSERT], { foreignKey: "off" } as never), /did you mean "foreignKeys"/);
+    await tx.commit();
+    equal(await db.transaction(count, unrelated), 8);
+  }));

@@ -1,6 +1,6 @@
 /** Validates and converts the arguments of database methods. */
 import { parseControl } from "../../../core/sql_text/control.ts";
-import { keywordOf } from "../../../core/sql_text/statements.ts";
+import { keywordOf, statementsOf } from "../../../core/sql_text/statements.ts";
 import { warnOnce } from "../../common/warn_once.ts";
 import { type DateFormat, withStoredDates } from "./dates.ts";
 import { misnumberedWarning } from "./numbered_names.ts";
@@ -129,4 +129,8 @@ export function isTransactionControl(sql: string): boolean {
  */
 export function vacuums(sql: string): boolean {
   return keywordOf(sql) === "VACUUM";
+}
+
+export function isCertainlyRead(sql: string): boolean {
+  return keywordOf(sql) !== "PRAGMA" && statementsOf(sql).next().value?.kind === "read";
 }

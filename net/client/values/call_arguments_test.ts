@@ -96,11 +96,15 @@ Deno.test("options that release 0.8.0 ignored without harm cause a warning", asy
     assertWarned("idempotency_key");
     await tx.batch(["INSERT INTO t VALUES (1)"], { foreignKeys: true } as never);
     assertWarned("foreignKeys");
+    await tx.query("SELECT 1", [], { guard: "true" } as never);
+    assertWarned("guard");
     deepStrictEqual(await tx.first("SELECT a FROM t", [], { rows: "arrays" } as never), { a: 1 });
     // Ignoring these would read or delete the wrong rows.
     await rejects(tx.first("SELECT a FROM t", [], { asOf: 1 } as never), /does not support/);
     await rejects(tx.batch(["DELETE FROM t"], { foreignKeys: false } as never), /must be one of/);
   }, { integer: "bigint" } as never);
+  await db.execute("DELETE FROM t", [], { guard: 1 } as never);
+  assertWarned("guard");
   deepStrictEqual(warnings, []);
 });
 

@@ -44,12 +44,15 @@ export function knownOptions(
   const entries = Object.entries(options).filter(([, value]) => value !== undefined);
   const given = entries.map(([name]) => name);
   const strict = known.filter((name) => !lenient.includes(name));
-  for (const name of given) {
+  for (const [name, value] of entries) {
     if (known.includes(name) || SHARED.includes(name)) continue;
     const problem = `unknown option ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))}; ${
       suggestName(name, known)
     }`;
-    if (isMistake(name, given, strict, unsupported)) throw invalidArgument(`Cannot call ${call}: ${problem}`);
+    const candidates = strict.filter((option) => mayBeValueOf(option, value));
+    if (isMistake(name, given, candidates, unsupported)) {
+      throw invalidArgument(`Cannot call ${call}: ${problem}`);
+    }
     warn(`${call} ignores the ${problem}`);
   }
   return Object.fromEntries(entries.filter(([name]) => known.includes(name)));
@@ -82,8 +85,18 @@ export function rejectMisspelled(
       throw invalidArgument(`Cannot call ${call}: it does not support the option "${name}"; remove it`);
     }
     if ((options as { readonly [name: string]: unknown })[meant] !== undefined) continue;
+    if (!mayBeValueOf(meant, value)) {
+      warnMisspelled(call, { [name]: value }, known);
+      continue;
+    }
     throw invalidArgument(`Cannot call ${call}: unknown option "${name}"; did you mean "${meant}"?`);
   }
+}
+
+/** Distinguishes an application's own property, such as `foreignKey: "user_id"`, from a misspelled option. */
+function mayBeValueOf(option: string, value: unknown): boolean {
+  if (option !== "guard" && option !== "foreignKeys") return true;
+  return typeof value !== "object" && /^(?:true|false|1|0|on|off|unchecked)$/i.test(String(value));
 }
 
 /** Warns about a misspelling of an option that protects no data, and that earlier releases did not have. */

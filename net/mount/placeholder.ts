@@ -7,9 +7,9 @@ import { SPILL_NAME } from "./system/spill_file.ts";
 
 /**
  * This file records that the database has existed in the cluster, and has the database's owner and mode. Its
- * content is only for people, so a crash cannot corrupt it. The number is the placeholder's format version.
+ * name contains the format version and the database. Its content is only for people, so a crash cannot corrupt it.
  */
-const RECORD_NAME = "walraft-mount-1.txt";
+const RECORD_PATTERN = /^walraft-mount-1\.(.+)\.txt$/;
 
 /**
  * A directory with a replicated file's name. While nothing is mounted, it keeps the application from creating an
@@ -26,7 +26,7 @@ export class Placeholder {
   inspect(): Stats | undefined {
     const found = statusOf(this.path);
     if (found?.isFile() && found.size > 0) return found;
-    const isOurs = (name: string): boolean => name === RECORD_NAME || name === SPILL_NAME;
+    const isOurs = (name: string): boolean => RECORD_PATTERN.test(name) || name === SPILL_NAME;
     if (
       found !== undefined && !found.isFile() && !(found.isDirectory() && readdirSync(this.path).every(isOurs))
     ) {
@@ -35,6 +35,7 @@ export class Placeholder {
         : "neither a database nor walraft's placeholder";
       throw new Error(`Cannot mount ${this.path}: it is ${kind}, which the mount would hide; move it away`);
     }
+    if (found?.isDirectory()) this.#requireSameDatabase();
     for (const side of SIDES) {
       const path = `${this.path}-${side}`;
       if (side === "shm" || !statusOf(path)?.size) continue;
@@ -71,11 +72,26 @@ export class Placeholder {
 
   openRecord(): Descriptor {
     using directory = this.open();
-    return directory.child(RECORD_NAME, Open.PATH | Open.NOFOLLOW);
+    return directory.child(this.#recordName, Open.PATH | Open.NOFOLLOW);
+  }
+
+  #requireSameDatabase(): void {
+    for (const name of readdirSync(this.path)) {
+      const recorded = RECORD_PATTERN.exec(name)?.[1];
+      if (recorded === undefined || recorded === this.database) continue;
+      throw new Error(
+        `Cannot mount ${this.path}: it is the placeholder for the database ${recorded}, not ${this.database}; ` +
+          "correct --replicate, or remove the placeholder to switch databases",
+      );
+    }
+  }
+
+  get #recordName(): string {
+    return `walraft-mount-1.${this.database}.txt`;
   }
 
   get #recordPath(): string {
-    return `${this.path}/${RECORD_NAME}`;
+    return `${this.path}/${this.#recordName}`;
   }
 }
 

@@ -44,6 +44,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
   detachStopped(directory.path);
   const files: PlannedFile[] = [];
   for (const file of options.files) files.push(await plan(directory.path, file, options, context));
+  if (options.imports) requireImportSource(files);
   for (const name of unreplicatedDatabases(directory.path, files.map((file) => file.name))) {
     context.report(`Warning: the SQLite database ${name} is not replicated, because no --replicate names it`);
   }
@@ -81,6 +82,20 @@ async function plan(
   const pendingImport = new LocalImport(placeholder, local);
   pendingImport.prepare((await context.pageCountOf(file.database) ?? 0) > 0);
   return { ...file, placeholder, pendingImport, expectsData: false };
+}
+
+/** With `--import`, only a machine that has a file creates databases, so an early standby cannot create empty ones. */
+function requireImportSource(files: readonly PlannedFile[]): void {
+  if (files.some((file) => file.pendingImport !== undefined)) return;
+  const missing = files.find((file) => !file.placeholder.hasRecord && !file.expectsData);
+  if (missing !== undefined) throw nothingToImport(missing.placeholder, "does not exist");
+}
+
+function nothingToImport({ path, database }: Placeholder, state: "is empty" | "does not exist"): Error {
+  return new Error(
+    `Cannot mount ${path}: there is no file to import, and ${database} ${state}. ` +
+      "Finish the import on the machine that has the file, or omit --import to start with an empty database",
+  );
 }
 
 async function waitForLease(
@@ -160,10 +175,7 @@ async function openReplica(
     report(`Imported ${name}; the original is now ${pendingImport.keptPath}`);
   }
   if (file.expectsData && remote.pageCount === 0) {
-    throw new Error(
-      `Cannot mount ${placeholder.path}: there is no file to import, and ${file.database} is empty. ` +
-        "Finish the import on the machine that has the file, or omit --import to start with an empty database",
-    );
+    throw nothingToImport(placeholder, "is empty");
   }
   placeholder.record();
   const spillDirectory = placeholder.open();

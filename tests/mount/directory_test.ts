@@ -52,6 +52,16 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await cluster.nodes[0]!.request("DELETE", "/v1/databases/other");
     match(await failureOf(cluster, "other", { directory: "with space" }), /existed before, so check --url/);
   },
+  async "a placeholder rejects another database, which stays writable"(cluster) {
+    const node = cluster.nodes[0]!;
+    const settings = { directory: "shop", args: ["--", "true"] };
+    await node.request("PUT", "/v1/databases/shop2");
+    await node.request("POST", "/v1/databases/shop2/execute", { sql: "CREATE TABLE t (x)" });
+    strictEqual(await new MountProcess(cluster, "shop", settings).ended, 0);
+    match(await failureOf(cluster, "shop2", settings), /placeholder for the database shop, not shop2/);
+    const write = await node.request("POST", "/v1/databases/shop2/execute", { sql: "DROP TABLE t" });
+    strictEqual(write.status, 200);
+  },
   async "--import rejects a file in use, and recovers its journal or WAL"(cluster) {
     for (const journal of ["delete", "wal"]) {
       const file = localFile(cluster, journal);
@@ -107,6 +117,8 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     const file = localFile(cluster, "again");
     await sqlite(file, "CREATE TABLE t (x); INSERT INTO t VALUES (1)");
     const original = Deno.readFileSync(file);
+    const early = { directory: "standby", args: ["--import", "--", "true"] };
+    match(await failureOf(cluster, "again", early), /no file to import, and again does not exist/);
     const rejected = new MountProcess(cluster, "again", { ...IMPORT, isFaulty: true });
     rejected.fault = "reject";
     strictEqual(await rejected.ended, 1);
@@ -145,7 +157,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     }
     strictEqual(await mount.stop(), 42);
     ok(!/Debugger/.test(mount.log), mount.log);
-    ok(existsSync(`${mount.file}/walraft-mount-1.txt`));
+    ok(existsSync(`${mount.file}/walraft-mount-1.command.txt`));
   },
 };
 

@@ -201,7 +201,9 @@ Deno.test("mount: no hazard loses data", { ignore }, async (t) => {
   });
   await t.step("while nothing is mounted, the application cannot create a database", async () => {
     await rejects(sqlite(mount.file, "CREATE TABLE t (x)"), /unable to open database/);
-    deepStrictEqual([...Deno.readDirSync(mount.file)].map(({ name }) => name), ["walraft-mount-1.txt"]);
+    deepStrictEqual([...Deno.readDirSync(mount.file)].map(({ name }) => name), [
+      `walraft-mount-1.${mount.database}.txt`,
+    ]);
   });
   await t.step("a failed read is not reported as corruption, and a cached read needs no call", async () => {
     await using cold = await MountProcess.start(cluster, "main", { isFaulty: true });

@@ -30,7 +30,7 @@ export async function serveMount(
   const current = Deno.cwd();
   const covered = `${current}/`.startsWith(`${directory.path}/`) ? current : undefined;
   const channel = new Channel(attach(directory.path, options.allowsOthers));
-  const files = new FileSystem(new Namespace(directory.descriptor, replicas, channel));
+  const files = new FileSystem(new Namespace(directory.descriptor, replicas, channel), channel);
   const served = channel.serve((request) => files.handle(request));
   try {
     lease.check();

@@ -103,6 +103,12 @@ const CASES: Record<string, (mount: MountProcess, journal: string) => Promise<vo
       await rejects(script(mount.directory, command), /not permitted/, command);
     }
     await requireCount(mount, 6);
+    // The kernel must not keep a rejected write in its cache, whether or not it had the page before.
+    for (const prepare of ["cksum app.db", "dd if=app.db iflag=nocache count=0"]) {
+      const overwrite = "dd if=/dev/zero of=app.db bs=512 count=1 conv=notrunc";
+      await rejects(script(mount.directory, `${prepare}; ${overwrite}`), /not permitted/);
+      await requireCount(mount, 6);
+    }
     await sqlite(mount.file, `.restore ${mount.directory}/copy.db`);
     await requireCount(mount, 5);
   },

@@ -1,4 +1,5 @@
-import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import type { Channel } from "../fuse/channel.ts";
 import {
   attributeReply,
   Caching,
@@ -20,14 +21,17 @@ import type { Namespace } from "./namespace.ts";
 /** Decodes each FUSE request, and passes it to a name, an inode or an open file. */
 export class FileSystem {
   readonly #names: Namespace;
+  readonly #channel: Pick<Channel, "invalidate">;
   readonly #locks = new LockRequests();
   readonly #files = new Map<number, OpenFile>();
   /** The entries of each open directory, as of the last read from its start. */
   readonly #listings = new Map<number, readonly DirectoryEntry[]>();
+  readonly #invalidations = new Set<Promise<void>>();
   #lastHandle = 0;
 
-  constructor(names: Namespace) {
+  constructor(names: Namespace, channel: Pick<Channel, "invalidate">) {
     this.#names = names;
+    this.#channel = channel;
   }
 
   handle(request: Request): MaybePromise<Reply> {
@@ -55,20 +59,15 @@ export class FileSystem {
     const inode = this.#names.inode(request.inode);
     switch (request.op) {
       case Op.setlk:
-        return this.#locks.set(inode, request.lock());
+        return this.#afterInvalidations(this.#locks.set(inode, request.lock()));
       case Op.setlkw:
-        return this.#locks.setOrWait(inode, request.lock(), request.id);
+        return this.#afterInvalidations(this.#locks.setOrWait(inode, request.lock(), request.id));
       case Op.getlk:
         return this.#locks.test(inode, request.lock());
       case Op.read:
         return this.#fileOf(request).read(request.u64(8), request.u32(16));
-      case Op.write: {
-        const length = request.u32(16);
-        return andThen(
-          this.#fileOf(request).write(request.u64(8), request.bytes(40, length)),
-          () => [length, 0],
-        );
-      }
+      case Op.write:
+        return this.#write(request);
       case Op.fsync:
       case Op.fsyncdir:
         return this.#fileOf(request).sync();
@@ -150,6 +149,31 @@ export class FileSystem {
       default:
         return Errno.NOSYS;
     }
+  }
+
+  /** The kernel copies a write into its cache first, and may keep it there even if the write fails. */
+  #write(request: Request): MaybePromise<Reply> {
+    const { inode } = request;
+    const file = this.#fileOf(request);
+    const at = request.u64(8);
+    const length = request.u32(16);
+    return attempt(() => file.write(at, request.bytes(40, length)), () => [length, 0], (error) => {
+      if (file.caching !== Caching.none) void this.#invalidate(inode, at, length);
+      throw error;
+    });
+  }
+
+  async #invalidate(inode: number, at: number, length: number): Promise<void> {
+    const done = this.#channel.invalidate(inode, at, length);
+    this.#invalidations.add(done);
+    await done;
+    this.#invalidations.delete(done);
+  }
+
+  /** Delays a lock's reply, so that the next transaction cannot read the bytes of a failed write. */
+  #afterInvalidations(reply: MaybePromise<Reply>): MaybePromise<Reply> {
+    if (this.#invalidations.size === 0) return reply;
+    return Promise.all([reply, ...this.#invalidations]).then(([result]) => result);
   }
 
   #readDirectory(request: Request): Reply {

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { Descriptor } from "../system/descriptor.ts";
 import { checked, Errno, errno, libc, Open, SystemError } from "../system/libc.ts";
@@ -6,9 +7,11 @@ import { MESSAGE_BYTES_MAX, Request } from "./request.ts";
 
 const F_SETFL = 4;
 const POLLIN = 1;
+const NOTIFY_INVAL_INODE = 2;
 const NOTIFY_STORE = 4;
 const HEADER_BYTES = 16;
 const STORE_HEADER_BYTES = 40;
+const INVALIDATION_BYTES = 40;
 const READ_BYTES = BigInt(MESSAGE_BYTES_MAX);
 /** Requests come in bursts. Waiting this long in the main thread saves two thread switches for each. */
 const BURST_GAP_MS = 2;
@@ -66,6 +69,20 @@ export class Channel {
     if (await libc.writeLater(this.#device.number, message, BigInt(message.length)) < 0) {
       throw new Error("the kernel did not accept a change to its cache; restart the mount");
     }
+  }
+
+  /** Removes a range of a file from the kernel's cache. The reply to a read or write must not wait for this. */
+  async invalidate(inode: number, at: number, length: number): Promise<void> {
+    // The current request may keep a page locked until its reply is sent.
+    await setImmediate();
+    if (this.#isStopped) return;
+    const words = Uint32Array.of(
+      INVALIDATION_BYTES,
+      NOTIFY_INVAL_INODE,
+      ...[0, inode, at, length].flatMap(long),
+    );
+    // The write fails only if the kernel no longer has the inode.
+    await libc.writeLater(this.#device.number, new Uint8Array(words.buffer), BigInt(INVALIDATION_BYTES));
   }
 
   #serveBurst(handle: RequestHandler, polled: Int32Array<ArrayBuffer>): void {

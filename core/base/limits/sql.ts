@@ -18,11 +18,11 @@ export const SQL_LIMITS = {
   statementsPerBatchMax: 100_000,
   /** Maximum number of parameters in a statement, as in SQLite's default. */
   parametersPerStatementMax: 32_766,
-  /** Maximum number of rows in a result that is buffered in memory. To read more, use several queries or the MySQL protocol. */
+  /** Maximum number of rows in a result that is buffered in memory. To read more, use a row stream or the MySQL protocol. */
   resultRowsMax: 1_000_000,
   /**
    * Maximum encoded size of a result that is buffered in memory, and of one row of a spooled result. To read more, use
-   * several queries, `backup` or the MySQL protocol.
+   * a row stream, `backup` or the MySQL protocol.
    */
   resultBytesMax: 64 * MIB,
   /** Maximum number of results and backups that a node spools to disk at a time. Each uses an open file, and memory for one part. */

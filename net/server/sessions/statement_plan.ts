@@ -41,7 +41,7 @@ const CHANGES_NOTHING = /^(?:|SAVEPOINT|RELEASE|ROLLBACK)$/;
 const CHANGES_ROWS =
   /^(?:|SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE|EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)$/;
 /** Most statements mention none of the functions below. */
-const MAY_CALL = /random|last_insert_rowid|changes/i;
+const MAY_CALL = /random|uuid|last_insert_rowid|changes/i;
 const callsRandom = callsOneOf("random", "randomblob", "uuid", "uuid7");
 const callsCounters = callsOneOf("last_insert_rowid", "changes");
 const callsTotal = callsOneOf("total_changes");

@@ -15,6 +15,7 @@ const ROW_COMPARISON = new RegExp(
   `\\((?:${NAME}+, )*${COLUMN}(?:, ${NAME}+)*\\) (?:=|IN) \\(((?:[^()]|\\([^()]*\\))*)\\)`,
   "gi",
 );
+const SCHEMA_JOIN = new RegExp(`${COLUMN} = ${COLUMN}|\\bUSING ?\\([^)]*_SCHEMA|\\bNATURAL\\b`, "gi");
 
 /**
  * Returns strings of which every database in the result must resemble one, or undefined if the query is a listing.
@@ -23,6 +24,9 @@ const ROW_COMPARISON = new RegExp(
 export function indirectSchemas(text: string, parameters: readonly SqlParameter[]): string[] | undefined {
   const direct = withDirectComparisons(text);
   if (requiredSchemas(direct, parameters, /./) === undefined) return undefined;
+  // A condition on one table limits another only if the two are joined by schema.
+  const tableCount = direct.match(/\binformation_schema\./gi)?.length ?? 0;
+  if ((direct.match(SCHEMA_JOIN)?.length ?? 0) < tableCount - 1) return undefined;
   const values = [
     ...schemataOf(direct, parameters) ?? [],
     ...comparedSchemas(direct, parameters).map(({ value }) => value),

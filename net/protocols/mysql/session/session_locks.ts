@@ -60,7 +60,7 @@ export class SessionLocks {
       if (context.keepsWriteLock && calls.every(({ lock, values }) => lock === "GET_LOCK" && values)) {
         for (const call of calls) {
           if (this.#results.has(call.start) || early.has(call.start)) continue;
-          early.set(call.start, await this.#call(call, context));
+          early.set(call.start, await this.#call(call, context).catch(postponeFailure));
         }
       }
       return await this.#withDeferredCalls(calls, context, work, early);
@@ -134,6 +134,12 @@ export class SessionLocks {
   close(): void {
     void this.#locks.releaseAll();
   }
+}
+
+/** An early call that MySQL would reject has no result, so it is made again if the statement reaches it. */
+function postponeFailure(error: unknown): null {
+  if (error instanceof MysqlFailure && (error.number === 3057 || error.number === 3058)) return null;
+  throw error;
 }
 
 function argumentText(value: SqlParameter): string {

@@ -4,7 +4,8 @@ import { quoted } from "./literals.ts";
 import { comparedSchemas, requiredSchemas, schemataOf } from "./schema_condition.ts";
 
 const NAME = '[\\w.`"]';
-const COLUMN = `(${NAME}*(?:_SCHEMA|SCHEMA_NAME)[\`"]?)`;
+/** A match starts only where a name does, because trying each position of a long word takes quadratic time. */
+const COLUMN = `(?<!${NAME})(${NAME}*(?:_SCHEMA|SCHEMA_NAME)[\`"]?)`;
 /** Each pattern matches a translated expression around a schema column, and captures that column. */
 const WRAPPERS: readonly RegExp[] = [
   `\\b(?:walraft_mysql_)?(?:lower|upper)\\(${COLUMN}\\)`,

@@ -169,7 +169,8 @@ export class ConsolePage {
         [
           element.getAttribute("aria-label"),
           element.getAttribute("placeholder"),
-          element.innerText,
+          // A list's text is its options, which could match while the wanted field is still loading.
+          element.matches("select") ? "" : element.innerText,
           ...[...element.labels ?? []].flatMap((
             label,
           ) => [label.innerText, label.querySelector("span")?.innerText]),

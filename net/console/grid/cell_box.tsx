@@ -208,7 +208,8 @@ interface ValueFieldProps {
 
 function ValueField({ name, placeholder, text, setText, saveText, isReadOnly }: ValueFieldProps) {
   const field = useRef<HTMLTextAreaElement>(null);
-  useEffect(() => {
+  // A later effect could select what the user has begun to type, and the next key would replace it.
+  useLayoutEffect(() => {
     field.current?.focus({ preventScroll: true });
     field.current?.select();
   }, []);

@@ -16,6 +16,8 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Each job needs over 1 GB of memory, and more than eight would not shorten the longest one. */
 const WORKERS = Math.min(availableParallelism(), 8);
 const SLOWEST_SHOWN = 10;
+/** The summary repeats only the start of an error, so that it fits in the tail of a log. */
+const ERROR_LENGTH_MAX = 1_000;
 const PROGRESS_MS = 8_000;
 
 /**
@@ -80,6 +82,7 @@ function printSummary(results: readonly JobResult[], options: RunOptions): boole
     const failures = tests.filter(({ outcome }) => outcome === "failed");
     for (const test of failures) {
       console.log(`\nFAILED ${test.name}\n  ${replayCommand(job, test, options)}`);
+      console.log(test.errors.join("\n").slice(0, ERROR_LENGTH_MAX));
     }
     failed += failures.length;
     if (failure === undefined || failures.length > 0) continue;

@@ -7,6 +7,8 @@ export interface TestResult {
   readonly file: string;
   readonly seconds: number;
   readonly outcome: "passed" | "failed" | "skipped";
+  /** The errors of the test and its steps. */
+  readonly errors: string[];
 }
 
 export interface ReplayOptions {
@@ -16,19 +18,29 @@ export interface ReplayOptions {
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", apos: "'", gt: ">", lt: "<", quot: '"' };
 const TEST_CASE = /<testcase name="([^"]*)" classname="([^"]*)" time="([\d.]+)"[^>]*>(.*?)<\/testcase>/gs;
+const FAILURE = /<failure\b[^>]*>([^<]*)/g;
+
+function unescaped(xml: string): string {
+  return xml.replace(/&(\w+);/g, (entity, key) => ENTITIES[key] ?? entity);
+}
 
 /** Returns the tests in a report. Steps are omitted, because a failed step also fails its test. */
 export function parseReport(xml: string): TestResult[] {
   const results: TestResult[] = [];
   for (const [, escaped = "", file = "", seconds, body = ""] of xml.matchAll(TEST_CASE)) {
-    const name = escaped.replace(/&(\w+);/g, (entity, key) => ENTITIES[key] ?? entity);
-    if (name.includes(" > ") && results.some((test) => name.startsWith(`${test.name} > `))) continue;
+    const name = unescaped(escaped);
+    const errors = Array.from(body.matchAll(FAILURE), ([, text = ""]) => unescaped(text));
+    const parent = name.includes(" > ") && results.find((test) => name.startsWith(`${test.name} > `));
+    if (parent) {
+      parent.errors.push(...errors);
+      continue;
+    }
     const outcome = /<(failure|error)\b/.test(body)
       ? "failed"
       : body.includes("<skipped")
       ? "skipped"
       : "passed";
-    results.push({ name, file: file.replace(/^\.\//, ""), seconds: Number(seconds), outcome });
+    results.push({ name, file: file.replace(/^\.\//, ""), seconds: Number(seconds), outcome, errors });
   }
   return results;
 }

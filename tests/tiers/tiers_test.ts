@@ -80,6 +80,7 @@ Deno.test("a failed step is reported once, with a command that replays its test"
       <failure message="Uncaught Error">Error</failure>
     </testcase>`);
   deepStrictEqual(tests.map(({ outcome }) => outcome), ["failed", "passed", "skipped"]);
+  deepStrictEqual(tests.map(({ errors }) => errors), [["1 test step failed.", "Error"], [], []]);
   const job = jobsOf(["core/a_test.ts", "core/b_test.ts"])[0]!;
   strictEqual(
     replayCommand(job, tests[0], { rotation: "e607fefe", program: "walraft.js" }),

@@ -77,6 +77,8 @@ export class ClientTransactions {
   #unlocked: Session;
   readonly #settings: TransactionSettings;
   readonly #tables = new TableLocks();
+  /** The databases that LOCK TABLES named under the lock of FLUSH, whose snapshot they share. */
+  #lockedUnderFlush: readonly string[] = [];
   readonly #otherReads: OtherReads;
   #hasWritten = false;
   /** Whether the client asked for the write lock. A query with RAND(), for example, takes it without being asked. */
@@ -362,6 +364,7 @@ export class ClientTransactions {
   }
 
   async #unlockTables(): Promise<void> {
+    this.#lockedUnderFlush = [];
     if (this.#tables.isActive || this.#snapshots.hasTableFlush) {
       await Promise.all([this.#tables.release(), this.#snapshots.unlock()]);
     }
@@ -403,7 +406,10 @@ export class ClientTransactions {
   ): Promise<void> {
     await this.#commitAndUnlock();
     if (tables.some(({ isExclusive }) => isExclusive)) this.requireWritePermission();
-    if (this.#snapshots.hasGlobalLock) return await this.#snapshots.lockSome([], signal);
+    if (this.#snapshots.hasGlobalLock) {
+      this.#lockedUnderFlush = tables.map(({ database }) => database ?? this.#database);
+      return await this.#snapshots.lockSome([], signal);
+    }
     const recorded: [string, LogIndex][] = [];
     let hasSnapshot = false;
     const seconds = waitSeconds ?? this.variables.get("lock_wait_timeout");
@@ -430,13 +436,21 @@ export class ClientTransactions {
   }
 
   async #flush({ databases }: Locking & { kind: "global" }, signal: CancelSignal): Promise<void> {
-    if (this.#tables.isActive) return void this.warnings.push(FLUSH_IGNORED);
+    if (this.#tables.isActive || this.#needsTransaction) return void this.warnings.push(FLUSH_IGNORED);
     await this.#commitAndUnlock();
     const named: [string, LogIndex][] = [];
     for (const database of new Set(databases.map((name) => name ?? this.#database))) {
       named.push([database, isSystemSchema(database) ? 0 : await this.#changeIndex(database)]);
     }
     await this.#snapshots.lockAll(this.#database, named, signal);
+  }
+
+  /** Whether ending the transaction would lose more than a snapshot. With autocommit off, another one follows. */
+  get #needsTransaction(): boolean {
+    const { isBegun, isOpen, savepoints } = this.session.transaction;
+    // The stack's first entry is the transaction itself.
+    const hasSavepoints = savepoints.values.length > 1 || this.#savepoints?.isEmpty === false;
+    return isBegun && (this.#isAutocommit || !isOpen || this.#hasWritten || this.#wantsLock || hasSavepoints);
   }
 
   async #changeIndex(database: string): Promise<LogIndex> {
@@ -476,14 +490,16 @@ export class ClientTransactions {
 
   /** @throws MysqlFailure if the transaction is read-only, or the client locked the database for reading */
   requireWritePermission(database = this.#database): void {
-    this.#requireNoFlushLock();
-    if (this.#tables.get(database)?.lock.isExclusive === false && this.#mayWrite(database)) {
+    const isReadLocked = this.#tables.get(database)?.lock.isExclusive === false ||
+      this.#lockedUnderFlush.includes(database);
+    if (isReadLocked && this.#mayWrite(database)) {
       throw new MysqlFailure(
         1099,
         "HY000",
         `The tables of ${database} were locked with a READ lock and can't be updated; run UNLOCK TABLES first`,
       );
     }
+    this.#requireNoFlushLock();
     if (this.#isReadOnly) {
       throw new MysqlFailure(1792, "25006", "Cannot execute statement in a READ ONLY transaction");
     }
@@ -500,6 +516,7 @@ export class ClientTransactions {
 
   /** Runs UNLOCK TABLES. */
   async unlock(): Promise<void> {
+    this.#lockedUnderFlush = [];
     if (this.#tables.isActive) await this.#commitAndUnlock();
     else await this.#snapshots.unlock();
   }

@@ -1,10 +1,11 @@
-/** MySQL rejects some statements under the read lock of FLUSH. Release 0.8 ran them, so they only cause warnings. */
+/** In MySQL, the read lock of FLUSH commits, and rejects some statements. Release 0.8 did neither, so these warn. */
 import { MysqlFailure } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
 
 export const FLUSH_IGNORED: Warning = {
   code: 1192,
-  message: "FLUSH took no read lock, because tables are locked; run UNLOCK TABLES first",
+  message:
+    "FLUSH took no read lock, because of a transaction or table locks; run COMMIT and UNLOCK TABLES first",
 };
 export const FLUSH_LOCK_RELEASED: Warning = {
   code: 1223,

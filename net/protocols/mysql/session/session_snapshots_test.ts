@@ -72,7 +72,7 @@ Deno.test("the global read lock pins its connection's reads until UNLOCK TABLES"
   await using sessions = await withShop();
   const writer = sessions.connect();
   const client = sessions.connect();
-  await client.run("SET transaction_isolation = 'READ-COMMITTED'", "BEGIN", "UPDATE t SET n = 5");
+  await client.run("SET transaction_isolation = 'READ-COMMITTED'", "UPDATE t SET n = 5");
   await client.expect(LOCK_ALL, "ok", 1);
   await writer.run(WRITE, "UPDATE t SET n = n + 1");
   ok(client.commands.isInTransaction);
@@ -131,6 +131,12 @@ Deno.test("a connection's own write releases the read lock of FLUSH, with a warn
     await client.run("ROLLBACK", "SET autocommit = 1", lock, "BEGIN", `UPDATE t SET n = ${++n}`, "COMMIT");
     await writer.expect("SELECT n FROM t", String(n));
 
+    for (const end of ["UNLOCK TABLES", "BEGIN"]) {
+      await client.run(lock, "LOCK TABLES t READ");
+      await client.expect("DELETE FROM t", 1099);
+      await client.run(end, "UPDATE t SET id = 1", "COMMIT");
+    }
+
     // FLUSH does not replace the locks of LOCK TABLES.
     await client.run("LOCK TABLES t READ");
     await client.expect(lock, "ok", 1);
@@ -138,6 +144,29 @@ Deno.test("a connection's own write releases the read lock of FLUSH, with a warn
     await client.run("LOCK TABLES t WRITE", lock);
     await writer.expect("SELECT n FROM t FOR UPDATE NOWAIT", 3572);
     await client.run("UNLOCK TABLES");
+  }
+});
+
+Deno.test("FLUSH commits nothing that ROLLBACK would undo", async () => {
+  await using sessions = await MysqlSessions.start();
+  const other = sessions.connect();
+  const client = sessions.connect();
+  for (const lock of [LOCK_ALL, "FLUSH TABLES t FOR EXPORT"]) {
+    for (const begin of ["BEGIN", "SET autocommit = 0"]) {
+      await client.run(begin, "DELETE FROM t", lock);
+      match(String(await client.query("SHOW WARNINGS")), /took no read lock/);
+      await client.run("UNLOCK TABLES", "ROLLBACK");
+      await client.run(begin, "SELECT n FROM t", lock, "UNLOCK TABLES", "DELETE FROM t", "ROLLBACK");
+      await other.expect("SELECT n FROM t", "10");
+      await client.run(begin, "SAVEPOINT s", lock, "UNLOCK TABLES", "ROLLBACK TO s", "ROLLBACK");
+      await client.run(begin, "SELECT n FROM t FOR UPDATE", lock);
+      await other.expect("SELECT n FROM t FOR UPDATE NOWAIT", 3572);
+      await client.run("ROLLBACK", "SET autocommit = 1");
+    }
+    // Many drivers turn autocommit off, so a backup script's earlier queries must not cost it the lock.
+    await client.run("SET autocommit = 0", "SELECT n FROM t", lock);
+    match(String(await client.query("SHOW WARNINGS")), /blocks no writer/);
+    await client.run("UNLOCK TABLES", "SET autocommit = 1");
   }
 });
 

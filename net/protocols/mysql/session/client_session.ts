@@ -123,7 +123,7 @@ export class ClientSession {
       return await this.#inScope(statement, call);
     } catch (error) {
       if (!(error instanceof FlushLockHeld)) throw error;
-      await this.transactions.unlock();
+      await this.transactions.releaseFlushLock();
       this.transactions.warnings.push(FLUSH_LOCK_RELEASED);
       return await this.#inScope(statement, call);
     }

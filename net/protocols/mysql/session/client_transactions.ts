@@ -34,7 +34,7 @@ import { ownDatabases } from "./database_catalog.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
 import { DATABASE_DEFAULT } from "./default_database.ts";
-import { FLUSH_IGNORED, FlushLockHeld } from "./flush_locks.ts";
+import { FLUSH_IGNORED, FLUSH_IN_TRANSACTION, FlushLockHeld } from "./flush_locks.ts";
 import { OtherReads } from "./other_reads.ts";
 import { type Reading, SessionSnapshots, type SessionSnapshotsDeps } from "./session_snapshots.ts";
 import { TableLocks } from "./table_locks.ts";
@@ -436,21 +436,18 @@ export class ClientTransactions {
   }
 
   async #flush({ databases }: Locking & { kind: "global" }, signal: CancelSignal): Promise<void> {
-    if (this.#tables.isActive || this.#needsTransaction) return void this.warnings.push(FLUSH_IGNORED);
-    await this.#commitAndUnlock();
+    const { isBegun, holdsLock } = this.session.transaction;
+    // The lock's snapshot would hide the transaction's writes from this connection.
+    if (this.#hasTableLocks || holdsLock || (isBegun && this.#hasWritten)) {
+      return void this.warnings.push(FLUSH_IGNORED);
+    }
+    if (isBegun) this.warnings.push(FLUSH_IN_TRANSACTION);
+    await this.#unlockTables();
     const named: [string, LogIndex][] = [];
     for (const database of new Set(databases.map((name) => name ?? this.#database))) {
       named.push([database, isSystemSchema(database) ? 0 : await this.#changeIndex(database)]);
     }
     await this.#snapshots.lockAll(this.#database, named, signal);
-  }
-
-  /** Whether ending the transaction would lose more than a snapshot. With autocommit off, another one follows. */
-  get #needsTransaction(): boolean {
-    const { isBegun, isOpen, savepoints } = this.session.transaction;
-    // The stack's first entry is the transaction itself.
-    const hasSavepoints = savepoints.values.length > 1 || this.#savepoints?.isEmpty === false;
-    return isBegun && (this.#isAutocommit || !isOpen || this.#hasWritten || this.#wantsLock || hasSavepoints);
   }
 
   async #changeIndex(database: string): Promise<LogIndex> {
@@ -516,9 +513,16 @@ export class ClientTransactions {
 
   /** Runs UNLOCK TABLES. */
   async unlock(): Promise<void> {
-    this.#lockedUnderFlush = [];
-    if (this.#tables.isActive) await this.#commitAndUnlock();
-    else await this.#snapshots.unlock();
+    if (this.#hasTableLocks) await this.#commitAndUnlock();
+    await this.releaseFlushLock();
+  }
+
+  releaseFlushLock(): Promise<void> {
+    return this.#snapshots.unlock();
+  }
+
+  get #hasTableLocks(): boolean {
+    return this.#tables.isActive || this.#lockedUnderFlush.length > 0;
   }
 
   /** Records that the current transaction contains a write, so that a later USE cannot discard the transaction. */

@@ -14,10 +14,6 @@ const TEXT_LENGTH_MAX = 256;
 export class DeferredSavepoints {
   readonly #names: string[] = [];
 
-  get isEmpty(): boolean {
-    return this.#names.length === 0;
-  }
-
   /**
    * Runs SAVEPOINT, RELEASE SAVEPOINT or ROLLBACK TO.
    * @returns false if SQLite must run the statement instead

@@ -5,7 +5,11 @@ import type { Warning } from "../values/assignment.ts";
 export const FLUSH_IGNORED: Warning = {
   code: 1192,
   message:
-    "FLUSH took no read lock, because of a transaction or table locks; run COMMIT and UNLOCK TABLES first",
+    "FLUSH took no read lock, because this connection has changes or locks; run COMMIT and UNLOCK TABLES first",
+};
+export const FLUSH_IN_TRANSACTION: Warning = {
+  code: 1235,
+  message: "FLUSH left the transaction open; run COMMIT to read the state from when the lock was taken",
 };
 export const FLUSH_LOCK_RELEASED: Warning = {
   code: 1223,

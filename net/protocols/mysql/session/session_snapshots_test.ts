@@ -132,7 +132,7 @@ Deno.test("a connection's own write releases the read lock of FLUSH, with a warn
     await writer.expect("SELECT n FROM t", String(n));
 
     for (const end of ["UNLOCK TABLES", "BEGIN"]) {
-      await client.run(lock, "LOCK TABLES t READ");
+      await client.run(lock, "LOCK TABLES t READ", lock);
       await client.expect("DELETE FROM t", 1099);
       await client.run(end, "UPDATE t SET id = 1", "COMMIT");
     }
@@ -163,11 +163,25 @@ Deno.test("FLUSH commits nothing that ROLLBACK would undo", async () => {
       await other.expect("SELECT n FROM t FOR UPDATE NOWAIT", 3572);
       await client.run("ROLLBACK", "SET autocommit = 1");
     }
-    // Many drivers turn autocommit off, so a backup script's earlier queries must not cost it the lock.
-    await client.run("SET autocommit = 0", "SELECT n FROM t", lock);
-    match(String(await client.query("SHOW WARNINGS")), /blocks no writer/);
-    await client.run("UNLOCK TABLES", "SET autocommit = 1");
   }
+});
+
+Deno.test("FLUSH takes its lock in a transaction that has only read, and those reads are still validated", async () => {
+  await using sessions = await MysqlSessions.start();
+  const other = sessions.connect();
+  const client = sessions.connect();
+  await client.run("SET autocommit = 0", "SELECT n FROM t");
+  await client.expect(LOCK_ALL, "ok", 2);
+  await other.run("UPDATE t SET n = 11", SNAPSHOT);
+  await other.expect("SELECT n FROM t", 1020);
+  await client.run("UNLOCK TABLES");
+  await client.expect("UPDATE t SET n = 0", 1213);
+
+  // UNLOCK TABLES commits after LOCK TABLES.
+  await client.run("ROLLBACK", LOCK_ALL, "LOCK TABLES t READ", "SELECT n FROM t");
+  await other.run("ROLLBACK", "UPDATE t SET n = 12");
+  await client.run("UNLOCK TABLES");
+  await client.expect("SELECT n FROM t", "12");
 });
 
 Deno.test("a snapshot on any node fails if a database changed after the same account locked it", async () => {

@@ -227,6 +227,8 @@ Deno.test("install loses neither the options nor the data of a manual installati
   machine.write(`${UNIT}.d/override.conf`, "[Service]\nNice=1\n");
   await machine.install(options);
   machine.edit(CONFIG, { retain: undefined });
+  const command = `ExecStart=nice walraft serve --config ${machine.root}/etc/walraft/walraft.json`;
+  machine.write(`${UNIT}.d/override.conf`, `[Service]\nExecStart=\n${command}\n`);
   await machine.install(options);
 });
 

@@ -38,6 +38,8 @@ export class ServingPool {
   #checksSinceLoss = Infinity;
   #pauseChecks = 0;
   #isStopping = false;
+  /** The main process cannot listen again until its socket has closed, even if every other process has died. */
+  #isLeavingPort = false;
   #lostCount = 0;
   #readCount = 0;
 
@@ -58,7 +60,11 @@ export class ServingPool {
     this.#scheduleCheck();
     await Promise.allSettled(processes.map((each) => each?.report()));
     await Promise.allSettled(processes.map((each) => each && this.#listen(each)));
-    if (this.#listening.length > 0) await this.#deps.server.leavePort();
+    if (this.#listening.length === 0) return;
+    this.#isLeavingPort = true;
+    await this.#deps.server.leavePort();
+    this.#isLeavingPort = false;
+    this.#retakePort();
   }
 
   /** See `HttpServer.shedAll`. */
@@ -161,6 +167,7 @@ export class ServingPool {
   }
 
   #retakePort(): void {
+    if (this.#isLeavingPort) return;
     try {
       if (!this.#isStopping && this.#listening.length === 0) this.#deps.server.retakePort();
     } catch (error) {

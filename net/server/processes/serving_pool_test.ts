@@ -295,3 +295,20 @@ Deno.test("ServingPool.stop() waits until the processes have drained their reque
   request.resolve();
   await stopped;
 });
+
+Deno.test("the node survives a process that dies while the main process leaves the port", async () => {
+  await using fixture = new Fixture(1);
+  const { server, children, pool } = fixture;
+  const { leavePort, retakePort } = server;
+  server.leavePort = () => {
+    fixture.onStart = (child) => void (child.isStopped = true);
+    children[0]!.kill();
+    return leavePort();
+  };
+  server.retakePort = () => {
+    equal(server.isListening, false, "the address is in use");
+    retakePort();
+  };
+  await pool.start();
+  deepStrictEqual([fixture.fatal, fixture.listening], [[], [0]]);
+});

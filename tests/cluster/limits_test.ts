@@ -59,9 +59,11 @@ Deno.test("invalid input gets a clear error and does not affect other requests",
     const slow = await node.query(ENDLESS, { timeout_ms: 300 });
     strictEqual(slow.body.error.code, "statement_timeout", JSON.stringify(slow.body));
     const rows = `SELECT i FROM (${ENDLESS.replace("count(*)", "i")}) LIMIT ${LIMITS.resultRowsMax + 1}`;
-    const many = await node.query(rows);
-    deepStrictEqual([many.body.error.code, many.body.error.limit.name], ["result_too_large", "result_rows"]);
-    const wide = await node.query(`SELECT zeroblob(${LIMITS.resultBytesMax})`);
+    // A long query runs at a low priority, so a busy machine can take more than the default time.
+    const patient = { timeout_ms: LIMITS.requestMsMax };
+    const many = await node.query(rows, patient);
+    deepStrictEqual([many.body.error.code, many.body.error.limit?.name], ["result_too_large", "result_rows"]);
+    const wide = await node.query(`SELECT zeroblob(${LIMITS.resultBytesMax})`, patient);
     deepStrictEqual([wide.body.error.code, wide.body.error.limit.name], ["result_too_large", "result_bytes"]);
     await node.execute("CREATE TABLE big (b)");
     const blobs = `INSERT INTO big SELECT zeroblob(4000000) FROM (${

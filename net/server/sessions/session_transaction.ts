@@ -22,6 +22,8 @@ interface OpenState {
   readonly hasKey: boolean;
   /** Whether the transaction is known to hold the write lock, unless it is concurrent. */
   hasWriter: boolean;
+  /** Whether a statement needed the write lock, even one that failed. */
+  hasNeededWriter?: true;
   hasRun: boolean;
 }
 
@@ -111,6 +113,12 @@ export class SessionTransaction {
     return isOpen && hasWriter;
   }
 
+  /** False only if the transaction certainly lacks the write lock. A failed statement may have taken it. */
+  get mayHoldLock(): boolean {
+    if (this.#state.phase !== "open") return false;
+    return this.holdsLock || (this.#state.hasNeededWriter === true && !this.isConcurrent);
+  }
+
   /** Whether ROLLBACK still has to confirm the transaction's results. */
   get isProvisional(): boolean {
     const state = this.#state;
@@ -186,6 +194,7 @@ export class SessionTransaction {
     if (state.phase !== "open") return Promise.reject(transactionLost());
     const { transaction } = state;
     state.hasRun = true;
+    if (options.needsWriter === true) state.hasNeededWriter = true;
     const reserveMs = this.#reserveMsFor(statement);
     const own = reserveMs === undefined ? options : { ...options, reserveMs };
     const response = catching(() => transaction.run(statement, own), (error) => {

@@ -6,6 +6,7 @@ import { type ClientStatement, only, toStatement, typeOptions } from "../sql/cli
 import { quotedName } from "../sql/literals.ts";
 import { valuesOf, withValues } from "../sql/parameter_sources.ts";
 import { type RunPlan, runPlanOf } from "../sql/run_plan.ts";
+import type { SqliteStatement } from "../sql/sql_writer.ts";
 import { preparedScript } from "../sql/script.ts";
 import { settingsOf } from "../sql/settings.ts";
 import { warningsText } from "../sql/warnings.ts";
@@ -21,6 +22,7 @@ import { PointReads } from "./point_reads.ts";
 import { changeSchema } from "./schema_statements.ts";
 import { killOther } from "./server_statements.ts";
 import { FLUSH_LOCK_RELEASED, FlushLockHeld } from "./flush_locks.ts";
+import { probeLockCalls } from "./lock_probe.ts";
 import { SessionFacts, type SessionFactsDeps } from "./session_facts.ts";
 import { CHANGES_SCHEMA, DONE, type Invocation, type Result, SqliteRunner } from "./sqlite_runner.ts";
 import { asNoWaitFailure } from "./writer_wait.ts";
@@ -145,18 +147,36 @@ export class ClientSession {
 
   #withLocks(statement: ClientStatement, call: Invocation): MaybePromise<Result> {
     const { action, locking, more } = statement;
-    const { values, signal } = call;
-    return andThen(locking && this.transactions.lock(statement, locking, signal), () => {
+    return andThen(locking && this.transactions.lock(statement, locking, call.signal), () => {
       if (action.kind === "set") return this.#setAll(statement, call);
-      const keepsWriteLock = statement.kind === "write" && !this.transactions.commitsEachStatement &&
-        !this.transactions.session.holdsLock;
-      const context = { values, signal, database: this.facts.database, keepsWriteLock };
       const dispatch = (): MaybePromise<Result> =>
-        this.facts.locks.withCalls([statement, ...more], context, () => this.#dispatch(statement, call));
+        this.#withLockCalls(statement, [statement, ...more], call, () => this.#dispatch(statement, call));
       if (locking?.waitSeconds !== 0) return dispatch();
       // A concurrent transaction finds out only now whether another one has the rows.
       return catching(dispatch, (error) => Promise.reject(asNoWaitFailure(error)));
     });
+  }
+
+  #withLockCalls<T>(
+    statement: ClientStatement,
+    parts: readonly SqliteStatement[],
+    call: Invocation,
+    work: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const { commitsEachStatement, mayHoldLock, session } = this.transactions;
+    const { kind, command, readsRows } = statement;
+    // A concurrent transaction repeats a failed query with the write lock.
+    const needsWriteLock = (kind === "write" && command !== "SET") ||
+      (session.transaction.isConcurrent && readsRows);
+    return this.facts.locks.withCalls(parts, {
+      values: call.values,
+      signal: call.signal,
+      database: this.facts.database,
+      probe: commitsEachStatement || mayHoldLock
+        ? undefined
+        : () => probeLockCalls(this.runner, statement, parts, call),
+      keepsWriteLock: needsWriteLock && !commitsEachStatement && !session.holdsLock,
+    }, work);
   }
 
   #dispatch(statement: ClientStatement, call: Invocation): MaybePromise<Result> {
@@ -251,14 +271,14 @@ export class ClientSession {
   }
 
   /** Applies the assignments in order, because each may use the values set before it. */
-  async #setAll(statement: ClientStatement, { values, signal }: Invocation): Promise<Done> {
+  async #setAll(statement: ClientStatement, call: Invocation): Promise<Done> {
+    const { values, signal } = call;
     const warnings = [...statement.warnings];
-    const context = { values, signal, database: this.facts.database };
     for (const each of [statement, ...statement.more]) {
       const parameters = (): readonly SqlParameter[] => valuesOf(each.sources, values, this.facts);
       if (each.into !== undefined) {
         const assign = (): Promise<Done> => this.runner.selectInto(statement, each, parameters(), signal);
-        await this.facts.locks.withCalls([each], context, assign);
+        await this.#withLockCalls(statement, [each], call, assign);
       } else {
         const isComputed = each.sources.some((source) => !Object.hasOwn(Object(source), "value"));
         for (const setting of settingsOf(withValues(each.text, parameters()))) {

@@ -128,6 +128,16 @@ export class ClientTransactions {
     return this.#isAutocommit && !this.session.transaction.isBegun;
   }
 
+  /** Whether the connection may hold a write lock or table locks. */
+  get mayHoldLock(): boolean {
+    return this.#tables.isActive || this.session.transaction.mayHoldLock;
+  }
+
+  /** Opens a session that shares only the settings with the client's transaction. */
+  openSeparate(database: string): Session {
+    return this.#open(database, this.#deps.node, new TemporaryNames());
+  }
+
   /**
    * Returns a session for `database`. If it is not the current database, the session can only read in
    * the client's transaction.
@@ -593,7 +603,11 @@ export class ClientTransactions {
     return isSystemSchema(database) || (this.#deps.createDatabases && database === DATABASE_DEFAULT);
   }
 
-  #open(database = this.#database, node: SessionNode = this.#deps.node): Session {
+  #open(
+    database = this.#database,
+    node: SessionNode = this.#deps.node,
+    temporary = this.temporaryNames.get(database),
+  ): Session {
     const { memory } = this.#deps;
     const options = {
       format: "mysql",
@@ -604,7 +618,7 @@ export class ClientTransactions {
       mayBeMissing: this.#mayBeMissing(database),
       activityId: this.activityId,
       timeout: this.#timeout,
-      temporary: this.temporaryNames.get(database),
+      temporary,
       rebuildsTables: false,
       defersSnapshot: !(node instanceof DatabaseLock),
     };

@@ -4,7 +4,7 @@ import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { HeldLocks, type HeldLocksDeps } from "./held_locks.ts";
-import { NAME_LENGTH_MAX, NOT_CALLED, reachedCall } from "../sql/lock_calls.ts";
+import { NAME_LENGTH_MAX, NOT_CALLED, type ReachedCall, reachedCall } from "../sql/lock_calls.ts";
 import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
 
@@ -13,8 +13,17 @@ interface LockContext {
   readonly values: readonly SqlParameter[];
   readonly database: string;
   readonly signal: CancelSignal;
-  /** Whether the statement takes the database's write lock, and keeps it even if it fails. */
-  readonly keepsWriteLock?: boolean;
+  /** Set in a transaction that does not hold the write lock. See `probeLockCalls`. */
+  readonly probe: (() => Promise<ReachedCall | undefined>) | undefined;
+  /** Whether a run in the transaction takes the write lock, and keeps it even if the run fails. */
+  readonly keepsWriteLock: boolean;
+}
+
+/** A GET_LOCK that was made before the transaction reached it. */
+interface EarlyCall {
+  readonly call: LockCall;
+  readonly computed: readonly string[];
+  readonly result: number | null;
 }
 
 /** Calls the lock functions in one connection's statements. See `lock_calls.ts`. */
@@ -54,44 +63,79 @@ export class SessionLocks {
       if (call.isDeferred || this.#results.has(call.start)) continue;
       this.#results.set(call.start, await this.#call(call, context));
     }
-    // Waiting with the write lock would block the named lock's holder. These calls are undone unless they are reached.
-    const early = new Map<number, number | null>();
+    const early = new Map<number, EarlyCall>();
     try {
-      if (context.keepsWriteLock && calls.every(({ lock, values }) => lock === "GET_LOCK" && values)) {
-        for (const call of calls) {
-          if (this.#results.has(call.start) || early.has(call.start)) continue;
-          early.set(call.start, await this.#call(call, context).catch(postponeFailure));
-        }
-      }
+      await this.#callEarly(calls, context, early);
       return await this.#withDeferredCalls(calls, context, work, early);
     } finally {
-      for (const [start, result] of early) {
-        if (result !== 1 || this.#results.has(start)) continue;
-        await this.#call({ ...calls.find((call) => call.start === start)!, lock: "RELEASE_LOCK" }, context);
+      for (const { call, computed, result } of early.values()) {
+        if (result === 1) await this.#call({ ...call, lock: "RELEASE_LOCK" }, context, computed);
       }
     }
   }
 
-  /** @param early the results of the deferred calls that were made in advance */
+  async #callEarly(
+    calls: readonly LockCall[],
+    context: LockContext,
+    early: Map<number, EarlyCall>,
+  ): Promise<void> {
+    // A probe can miss a call if it sees other rows, so prefer to make all calls if all can be undone.
+    if (context.keepsWriteLock && calls.every(({ lock, values }) => lock === "GET_LOCK" && values)) {
+      for (const call of calls) {
+        if (this.#results.has(call.start) || early.has(call.start)) continue;
+        const result = await this.#call(call, context).catch(postponeFailure);
+        early.set(call.start, { call, computed: [], result });
+      }
+      return;
+    }
+    if (context.probe === undefined) return;
+    const taken: EarlyCall[] = [];
+    while (calls.some(({ lock, start }) => lock === "GET_LOCK" && !this.#results.has(start))) {
+      const pending = this.#pendingCall(calls, await context.probe());
+      if (pending === undefined) break;
+      const { call, computed } = pending;
+      const result = await this.#call(call, context, computed);
+      this.#results.set(call.start, result);
+      if (call.lock === "GET_LOCK") taken.push({ call, computed, result });
+      // A release may already have undone the earlier calls.
+      if (call.lock.startsWith("RELEASE")) taken.length = 0;
+    }
+    for (const each of taken) {
+      this.#results.delete(each.call.start);
+      early.set(each.call.start, each);
+    }
+  }
+
+  /** @param early loses the calls that the statement reaches */
   async #withDeferredCalls<T>(
     calls: readonly LockCall[],
     context: LockContext,
     work: () => MaybePromise<T>,
-    early: ReadonlyMap<number, number | null>,
+    early: Map<number, EarlyCall>,
   ): Promise<T> {
     // Each failed run adds a result, so the number of calls bounds the loop.
     for (;;) {
       try {
         return await work();
       } catch (error) {
-        const reached = reachedCall(error);
-        const call = calls.find(({ start }) => start === reached?.start);
-        if (call === undefined || this.#results.has(call.start)) throw error;
-        const result = early.get(call.start) ??
-          await this.#call(call, context, reached!.values.map(argumentText));
-        this.#results.set(call.start, result);
+        const pending = this.#pendingCall(calls, reachedCall(error));
+        if (pending === undefined) throw error;
+        const { call, computed } = pending;
+        const made = early.get(call.start);
+        const hasSameName = call.values !== undefined || made?.computed[0] === computed[0];
+        const result = hasSameName && early.delete(call.start) ? made!.result : null;
+        this.#results.set(call.start, result ?? await this.#call(call, context, computed));
       }
     }
+  }
+
+  #pendingCall(
+    calls: readonly LockCall[],
+    reached: ReachedCall | undefined,
+  ): Omit<EarlyCall, "result"> | undefined {
+    const call = calls.find(({ start }) => start === reached?.start);
+    if (call === undefined || this.#results.has(call.start)) return undefined;
+    return { call, computed: reached!.values.map(argumentText) };
   }
 
   resultOf({ start }: LockCall): number | null {

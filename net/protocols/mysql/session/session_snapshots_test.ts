@@ -160,6 +160,7 @@ Deno.test("FLUSH commits nothing that ROLLBACK would undo", async () => {
       await other.expect("SELECT n FROM t", "10");
       await client.run(begin, "SAVEPOINT s", lock, "UNLOCK TABLES", "ROLLBACK TO s", "ROLLBACK");
       await client.run(begin, "SELECT n FROM t FOR UPDATE", lock);
+      match(String(await client.query("SHOW WARNINGS")), /took no read lock/);
       await other.expect("SELECT n FROM t FOR UPDATE NOWAIT", 3572);
       await client.run("ROLLBACK", "SET autocommit = 1");
     }

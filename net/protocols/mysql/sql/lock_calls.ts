@@ -4,6 +4,9 @@
  * If a statement always evaluates its calls, the session makes them first. Otherwise, the calls are deferred: when
  * SQLite reaches one that has no result yet, it fails with an error that identifies the call and its arguments. The
  * session then makes that call, and runs the statement again.
+ *
+ * In a transaction, the failed run would start the snapshot or take the write lock before GET_LOCK waits. The client
+ * would then miss or block the holder's writes, so the session makes such a call early, and undoes it if it is skipped.
  */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
@@ -47,10 +50,13 @@ export function deferredCall(placeholder: string, start: number, values: readonl
   return `CASE ${placeholder} WHEN ${NOT_CALLED} THEN ${raise} ELSE ${placeholder} END`;
 }
 
+export interface ReachedCall {
+  readonly start: number;
+  readonly values: readonly Uint8Array[];
+}
+
 /** Returns the deferred call that caused an error, if any. */
-export function reachedCall(
-  error: unknown,
-): { readonly start: number; readonly values: readonly Uint8Array[] } | undefined {
+export function reachedCall(error: unknown): ReachedCall | undefined {
   const match = error instanceof NodeError && error.code === "sql_error" ? REACHED.exec(error.message) : null;
   if (match === null) return undefined;
   return {

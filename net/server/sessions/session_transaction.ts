@@ -22,8 +22,8 @@ interface OpenState {
   readonly hasKey: boolean;
   /** Whether the transaction is known to hold the write lock, unless it is concurrent. */
   hasWriter: boolean;
-  /** Whether a statement needed the write lock, even one that failed. */
-  hasNeededWriter?: true;
+  /** Whether a statement failed after it may have taken the write lock. */
+  hasFailedWrite?: true;
   hasRun: boolean;
 }
 
@@ -113,10 +113,10 @@ export class SessionTransaction {
     return isOpen && hasWriter;
   }
 
-  /** False only if the transaction certainly lacks the write lock. A failed statement may have taken it. */
+  /** Unlike `holdsLock`, this is true after a failed first write, on any node. */
   get mayHoldLock(): boolean {
     if (this.#state.phase !== "open") return false;
-    return this.holdsLock || (this.#state.hasNeededWriter === true && !this.isConcurrent);
+    return this.holdsLock || (this.#state.hasFailedWrite === true && !this.isConcurrent);
   }
 
   /** Whether ROLLBACK still has to confirm the transaction's results. */
@@ -194,10 +194,10 @@ export class SessionTransaction {
     if (state.phase !== "open") return Promise.reject(transactionLost());
     const { transaction } = state;
     state.hasRun = true;
-    if (options.needsWriter === true) state.hasNeededWriter = true;
     const reserveMs = this.#reserveMsFor(statement);
     const own = reserveMs === undefined ? options : { ...options, reserveMs };
     const response = catching(() => transaction.run(statement, own), (error) => {
+      if (options.needsWriter === true && !isEndOfWait(error)) state.hasFailedWrite = true;
       this.#recordFailure(error);
       if (!transaction.isOpen && this.#state === state) this.#end("aborted", "rollback");
       return this.#deps.timeout.rethrow(error);
@@ -287,6 +287,10 @@ export class SessionTransaction {
     assertTransition(this.phase, next.phase);
     this.#state = next;
   }
+}
+
+function isEndOfWait(error: unknown): boolean {
+  return error instanceof NodeError && (error.code === "timeout" || error.code === "cancelled");
 }
 
 function isConflict(error: unknown): boolean {

@@ -154,3 +154,18 @@ Deno.test("a probe never commits a query that turns out to write", async () => {
   await client.expect("SELECT IF(n > 0, n, GET_LOCK('a', 0)) FROM t", "10");
   strictEqual(writeCount, 0);
 });
+
+Deno.test("a transaction whose wait for the write lock failed still waits for a named lock first", async () => {
+  await using sessions = await MysqlSessions.start(2);
+  const writer = sessions.connect();
+  const waits = [["SELECT n FROM t FOR UPDATE NOWAIT", 3572], ["DELETE FROM t", 1205]] as const;
+  for (const id of [1, 2]) {
+    const client = sessions.connect(id);
+    for (const [sql, error] of waits) {
+      await writer.run("BEGIN", "DELETE FROM t");
+      await client.expect(`SET innodb_lock_wait_timeout = 1; BEGIN; ${sql}`, error);
+      await writer.run("ROLLBACK");
+      strictEqual(await afterHolder(sessions, client, "SET autocommit = 0", "SELECT n FROM t WHERE $"), "20");
+    }
+  }
+});

@@ -3,6 +3,7 @@ import type { ByteBudget } from "../../base/resources/buffer_limits.ts";
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { hexDigestOf } from "../../codec/page_digest.ts";
+import { isDeferredCall } from "../../sql/deferred_call.ts";
 import { CHANGED_DEFINITION, withoutQueryDefinitions } from "../../sql/definition_digest.ts";
 import { isExpected, type JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Expected, Recorded } from "../../sql/journal/recorded.ts";
@@ -158,7 +159,7 @@ export class Journal {
 /** Whether the outcome only makes the MySQL translator try again, so that the client never receives it. */
 function isForTranslation({ options }: Statement, outcome: EncodedFields | NodeError): boolean {
   return outcome instanceof NodeError
-    ? outcome.message.endsWith(CHANGED_DEFINITION)
+    ? outcome.message.endsWith(CHANGED_DEFINITION) || isDeferredCall(outcome)
     : options?.readsDefinitions === true;
 }
 

@@ -7,6 +7,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { View } from "../../pages/database.ts";
 import type { TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
+import { isDeferredCall } from "../../sql/deferred_call.ts";
 import { withoutQueryDefinitions } from "../../sql/definition_digest.ts";
 import type { JournalEntry } from "../../sql/journal/journal_entry.ts";
 import type { Counters } from "../../sql/journal/recorded.ts";
@@ -232,7 +233,7 @@ function rowsTaken(): NodeError {
 }
 
 function reasonFor(error: NodeError, isNewView: boolean): LockReason {
-  const isFinal = /^(?:cancelled|timeout|statement_timeout)$/.test(error.code) ||
+  const isFinal = /^(?:cancelled|timeout|statement_timeout)$/.test(error.code) || isDeferredCall(error) ||
     (isNewView && error.code === "transaction_conflict");
   if (isFinal) throw error;
   return lockReasonOf(error);

@@ -5,6 +5,7 @@ import type { Clock } from "../../base/ports.ts";
 import { insertOf } from "../../sql_text/insert_statement.ts";
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
+import { isDeferredCall } from "../deferred_call.ts";
 import { bindParameters } from "../parameters.ts";
 import { rowsOf } from "../query_rows.ts";
 import { type ResponseTarget, writeRows } from "../results/result_encoder.ts";
@@ -200,7 +201,7 @@ export class Rehearser {
     } catch (error) {
       if (this.#session.connection.failure !== undefined) throw error;
       if (this.#session.isStopped && this.#wasTooMuch) throw needsLock("size");
-      throw dependsOnData(error) ? needsLock("error") : error;
+      throw dependsOnData(error) && !isDeferredCall(error) ? needsLock("error") : error;
     }
   }
 

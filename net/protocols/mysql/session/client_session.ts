@@ -1,5 +1,6 @@
-import { andThen, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
+import { andThen, attempt, catching, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
+import { routingPlanOf } from "../../../server/sessions/statement_plan.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { Done } from "../packets/reply.ts";
 import { type ClientStatement, only, toStatement, typeOptions } from "../sql/client_statement.ts";
@@ -15,6 +16,7 @@ import { warn, type Warning } from "../values/assignment.ts";
 import { analyzeTables } from "./analyze_tables.ts";
 import { ClientTransactions } from "./client_transactions.ts";
 import { ControlStatements } from "./control_statements.ts";
+import type { RunTakes } from "./early_lock_calls.ts";
 import { planText } from "./explained_plan.ts";
 import { type DescribedColumn, KnownResponses } from "./known_responses.ts";
 import { LiteralStatements } from "./literal_statements.ts";
@@ -24,6 +26,7 @@ import { killOther } from "./server_statements.ts";
 import { FLUSH_LOCK_RELEASED, FlushLockHeld } from "./flush_locks.ts";
 import { probeLockCalls } from "./lock_probe.ts";
 import { SessionFacts, type SessionFactsDeps } from "./session_facts.ts";
+import type { LockContext } from "./session_locks.ts";
 import { CHANGES_SCHEMA, DONE, type Invocation, type Result, SqliteRunner } from "./sqlite_runner.ts";
 import { asNoWaitFailure } from "./writer_wait.ts";
 
@@ -95,18 +98,19 @@ export class ClientSession {
   ): MaybePromise<Result> {
     this.facts.locks.beginStatement();
     this.transactions.warnings.length = 0;
-    const result = withCurrentTables(
-      this.facts.knownTables,
-      statement,
-      { translate, translateForSnapshot: () => this.facts.translateForSnapshot(statement, translate) },
-      (current) =>
-        this.transactions.hasFlushLock
-          ? this.#underFlushLock(current, call)
-          : direct !== undefined && current === statement && !this.facts.temporary.isInUse
-          ? this.runner.executeDirect(direct, call)
-          : this.#inScope(current, call),
-    );
-    return andThen(result, this.#withTransactionWarnings);
+    const run = (): MaybePromise<Result> =>
+      withCurrentTables(
+        this.facts.knownTables,
+        statement,
+        { translate, translateForSnapshot: () => this.facts.translateForSnapshot(statement, translate) },
+        (current) =>
+          this.transactions.hasFlushLock
+            ? this.#underFlushLock(current, call)
+            : direct !== undefined && current === statement && !this.facts.temporary.isInUse
+            ? this.runner.executeDirect(direct, call)
+            : this.#inScope(current, call),
+      );
+    return attempt(run, this.#withTransactionWarnings, this.facts.locks.rethrow);
   }
 
   readonly #withTransactionWarnings = (result: Result): Result => {
@@ -163,20 +167,29 @@ export class ClientSession {
     call: Invocation,
     work: () => MaybePromise<T>,
   ): MaybePromise<T> {
-    const { commitsEachStatement, mayHoldLock, session } = this.transactions;
-    const { kind, command, readsRows } = statement;
-    // A concurrent transaction repeats a failed query with the write lock.
-    const needsWriteLock = (kind === "write" && command !== "SET") ||
-      (session.transaction.isConcurrent && readsRows);
-    return this.facts.locks.withCalls(parts, {
+    return this.facts.locks.withCalls(parts, () => this.#lockContext(statement, parts, call), work);
+  }
+
+  #lockContext(statement: ClientStatement, parts: readonly SqliteStatement[], call: Invocation): LockContext {
+    const { commitsEachStatement, mayHoldLock, warnings } = this.transactions;
+    return {
       values: call.values,
       signal: call.signal,
       database: this.facts.database,
       probe: commitsEachStatement || mayHoldLock
         ? undefined
         : () => probeLockCalls(this.runner, statement, parts, call),
-      keepsWriteLock: needsWriteLock && !commitsEachStatement && !session.holdsLock,
-    }, work);
+      takes: this.#takenByRun(statement, parts),
+      warnings,
+    };
+  }
+
+  #takenByRun({ kind, command, readsRows }: ClientStatement, parts: readonly SqliteStatement[]): RunTakes {
+    const { commitsEachStatement, session } = this.transactions;
+    if (session.holdsLock) return "nothing";
+    if (kind === "write" && command !== "SET") return "write lock";
+    if (commitsEachStatement || !readsRows) return "nothing";
+    return parts.some(({ text }) => routingPlanOf(text).isRandom) ? "write lock" : "snapshot";
   }
 
   #dispatch(statement: ClientStatement, call: Invocation): MaybePromise<Result> {

@@ -3,6 +3,7 @@ import { BEGIN, BEGIN_READ_ONLY, type ClientStatement, only, toSqlite } from "..
 import { type ReachedCall, reachedCall } from "../sql/lock_calls.ts";
 import { valuesOf } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
+import { needsTranslation } from "../tables/changed_tables.ts";
 import type { Invocation, SqliteRunner } from "./sqlite_runner.ts";
 import { withinWait } from "./writer_wait.ts";
 
@@ -29,14 +30,18 @@ export async function probeLockCalls(
     }
   };
   try {
-    return await withinWait(() => run().catch(toReachedCall), transactions.waitIn(database));
+    return await withinWait(
+      () => run().catch((error) => toReachedCall(error, statement)),
+      transactions.waitIn(database),
+    );
   } finally {
     await session.close();
   }
 }
 
 /** The transaction can see other rows, so only its own run reports an error in the statement. */
-function toReachedCall(error: unknown): ReachedCall | undefined {
+function toReachedCall(error: unknown, statement: ClientStatement): ReachedCall | undefined {
   if (error instanceof NodeError && (error.code === "cancelled" || error.code === "timeout")) throw error;
+  if (needsTranslation(error, statement)) throw error;
   return reachedCall(error);
 }

@@ -75,7 +75,7 @@ Deno.test("a probe leaves no rows, and no lock that the transaction does not rea
   await client.run("BEGIN");
   await client.expect("SELECT GET_LOCK(UUID(), 0) FROM t; SELECT RELEASE_ALL_LOCKS()", "1");
 
-  const insert = "INSERT INTO t (n) VALUES (IF(IS_FREE_LOCK('a'), GET_LOCK('a', -1), 5))";
+  const insert = "INSERT INTO t (n) VALUES (IF(IS_FREE_LOCK('a'), GET_LOCK(LOWER('A'), -1), 5))";
   await client.run("BEGIN", insert, "COMMIT");
   await client.expect("SELECT id, n FROM t", "1,11|2,5");
   await client.run(
@@ -168,4 +168,24 @@ Deno.test("a transaction whose wait for the write lock failed still waits for a 
       strictEqual(await afterHolder(sessions, client, "SET autocommit = 0", "SELECT n FROM t WHERE $"), "20");
     }
   }
+});
+
+Deno.test("a schema change between two waits does not make the second one hold the write lock", async () => {
+  await using sessions = await MysqlSessions.start(2);
+  const client = sessions.connect(2);
+  const holder = sessions.connect();
+  await holder.run(
+    "CREATE TABLE u (m INT)",
+    "INSERT INTO u VALUES (1)",
+    "DO GET_LOCK('a', 0), GET_LOCK('b', 0)",
+  );
+  const sent = client.send(
+    "BEGIN; UPDATE u SET m = m + 1 WHERE GET_LOCK('a', 60) AND GET_LOCK(LOWER('B'), 60)",
+  );
+  await sessions.cluster.advance(500);
+  await holder.run("ALTER TABLE u MODIFY m BIGINT", "DO RELEASE_LOCK('a')");
+  await sessions.cluster.advance(500);
+  await holder.run("SET innodb_lock_wait_timeout = 1", "UPDATE u SET m = 2", "DO RELEASE_LOCK('b')");
+  strictEqual(await sessions.cluster.finish(sent), "ok");
+  await client.expect("COMMIT; SELECT m, RELEASE_ALL_LOCKS() FROM u", "3,2");
 });

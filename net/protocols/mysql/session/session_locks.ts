@@ -3,27 +3,34 @@ import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts"
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
+import { earlyLockCalls, isRelease, type RunTakes } from "./early_lock_calls.ts";
 import { HeldLocks, type HeldLocksDeps } from "./held_locks.ts";
 import { NAME_LENGTH_MAX, NOT_CALLED, type ReachedCall, reachedCall } from "../sql/lock_calls.ts";
 import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
+import type { Warning } from "../values/assignment.ts";
 
-interface LockContext {
+export interface LockContext {
   /** The parameter values that the client sent. */
   readonly values: readonly SqlParameter[];
   readonly database: string;
   readonly signal: CancelSignal;
   /** Set in a transaction that does not hold the write lock. See `probeLockCalls`. */
   readonly probe: (() => Promise<ReachedCall | undefined>) | undefined;
-  /** Whether a run in the transaction takes the write lock, and keeps it even if the run fails. */
-  readonly keepsWriteLock: boolean;
+  readonly takes: RunTakes;
+  readonly warnings: Warning[];
 }
 
-/** A GET_LOCK that was made before the transaction reached it. */
-interface EarlyCall {
+interface PendingCall {
   readonly call: LockCall;
+  /** The arguments that SQLite reported. */
   readonly computed: readonly string[];
+}
+
+/** A call that was made before the statement reached it. */
+interface EarlyCall extends PendingCall {
   readonly result: number | null;
+  readonly context: LockContext;
 }
 
 /** Calls the lock functions in one connection's statements. See `lock_calls.ts`. */
@@ -32,6 +39,7 @@ export class SessionLocks {
   readonly #beforeTake: (database: string) => Promise<void>;
   /** The results in the current statement, by `LockCall.start`. */
   readonly #results = new Map<number, number | null>();
+  readonly #early = new Map<number, EarlyCall>();
 
   /** @param beforeTake is called with the current database before each GET_LOCK */
   constructor(deps: HeldLocksDeps, beforeTake: (database: string) => Promise<void>) {
@@ -42,16 +50,19 @@ export class SessionLocks {
   /** Results last until the next statement, so that a second translation does not repeat a call. */
   beginStatement(): void {
     if (this.#results.size > 0) this.#results.clear();
+    if (this.#early.size > 0) this.#early.clear();
   }
 
   /** Runs `work`, which runs `parts` atomically, and makes the calls that it needs. */
   withCalls<T>(
     parts: readonly SqliteStatement[],
-    context: LockContext,
+    context: () => LockContext,
     work: () => MaybePromise<T>,
   ): MaybePromise<T> {
     const calls = parts.flatMap(({ sources }) => sources.filter(isLockCall));
-    return calls.length === 0 ? work() : this.#withCalls(calls, context, work);
+    if (calls.length === 0) return work();
+    const distinct = new Map(calls.map((call) => [call.start, call]));
+    return this.#withCalls([...distinct.values()], context(), work);
   }
 
   async #withCalls<T>(
@@ -63,55 +74,50 @@ export class SessionLocks {
       if (call.isDeferred || this.#results.has(call.start)) continue;
       this.#results.set(call.start, await this.#call(call, context));
     }
-    const early = new Map<number, EarlyCall>();
-    try {
-      await this.#callEarly(calls, context, early);
-      return await this.#withDeferredCalls(calls, context, work, early);
-    } finally {
-      for (const { call, computed, result } of early.values()) {
-        if (result === 1) await this.#call({ ...call, lock: "RELEASE_LOCK" }, context, computed);
-      }
+    await this.#callEarly(calls, context);
+    await this.#probe(calls, context);
+    const result = await this.#withDeferredCalls(calls, context, work);
+    await this.#undoAll();
+    return result;
+  }
+
+  /** Ends a failed statement. Until then, a second translation can still reach its early calls. */
+  readonly rethrow = async (error: unknown): Promise<never> => {
+    await this.#undoAll();
+    throw error;
+  };
+
+  async #callEarly(calls: readonly LockCall[], context: LockContext): Promise<void> {
+    const { takes, probe, values } = context;
+    for (const call of earlyLockCalls(calls, (call) => nameOf(call, values), takes, probe !== undefined)) {
+      if (this.#isMade(call)) continue;
+      const result = await this.#call(call, context).catch(postponeFailure);
+      if (result !== undefined) this.#early.set(call.start, { call, computed: [], result, context });
     }
   }
 
-  async #callEarly(
-    calls: readonly LockCall[],
-    context: LockContext,
-    early: Map<number, EarlyCall>,
-  ): Promise<void> {
-    // A probe can miss a call if it sees other rows, so prefer to make all calls if all can be undone.
-    if (context.keepsWriteLock && calls.every(({ lock, values }) => lock === "GET_LOCK" && values)) {
-      for (const call of calls) {
-        if (this.#results.has(call.start) || early.has(call.start)) continue;
-        const result = await this.#call(call, context).catch(postponeFailure);
-        early.set(call.start, { call, computed: [], result });
-      }
-      return;
-    }
+  /** Makes the calls that a probe reaches, until no GET_LOCK is left that could wait in the transaction. */
+  async #probe(calls: readonly LockCall[], context: LockContext): Promise<void> {
     if (context.probe === undefined) return;
     const taken: EarlyCall[] = [];
-    while (calls.some(({ lock, start }) => lock === "GET_LOCK" && !this.#results.has(start))) {
+    while (calls.some((call) => call.lock === "GET_LOCK" && !this.#isMade(call))) {
       const pending = this.#pendingCall(calls, await context.probe());
       if (pending === undefined) break;
-      const { call, computed } = pending;
-      const result = await this.#call(call, context, computed);
-      this.#results.set(call.start, result);
-      if (call.lock === "GET_LOCK") taken.push({ call, computed, result });
+      const result = await this.#reach(pending, context);
+      if (pending.call.lock === "GET_LOCK") taken.push({ ...pending, result, context });
       // A release may already have undone the earlier calls.
-      if (call.lock.startsWith("RELEASE")) taken.length = 0;
+      if (isRelease(pending.call)) taken.length = 0;
     }
     for (const each of taken) {
       this.#results.delete(each.call.start);
-      early.set(each.call.start, each);
+      this.#early.set(each.call.start, each);
     }
   }
 
-  /** @param early loses the calls that the statement reaches */
   async #withDeferredCalls<T>(
     calls: readonly LockCall[],
     context: LockContext,
     work: () => MaybePromise<T>,
-    early: Map<number, EarlyCall>,
   ): Promise<T> {
     // Each failed run adds a result, so the number of calls bounds the loop.
     for (;;) {
@@ -120,19 +126,54 @@ export class SessionLocks {
       } catch (error) {
         const pending = this.#pendingCall(calls, reachedCall(error));
         if (pending === undefined) throw error;
-        const { call, computed } = pending;
-        const made = early.get(call.start);
-        const hasSameName = call.values !== undefined || made?.computed[0] === computed[0];
-        const result = hasSameName && early.delete(call.start) ? made!.result : null;
-        this.#results.set(call.start, result ?? await this.#call(call, context, computed));
+        await this.#reach(pending, context);
       }
+    }
+  }
+
+  /** Gives a call its result, which no early call that is still unreached may affect. */
+  async #reach({ call, computed }: PendingCall, context: LockContext): Promise<number | null> {
+    const name = nameOf(call, context.values, computed);
+    const isMade = this.#isMade(call);
+    let result: number | null | undefined;
+    for (const each of this.#early.values()) {
+      const isSameLock = name === undefined || nameOf(each.call, context.values, each.computed) === name;
+      if (!isSameLock) continue;
+      if (each.call.start === call.start) {
+        this.#early.delete(call.start);
+        result = each.result;
+      } else if (each.call.lock !== call.lock && (!isMade || each.call.start < call.start)) {
+        await this.#undo(each);
+      }
+    }
+    if (result === undefined) result = await this.#call(call, context, computed);
+    this.#results.set(call.start, result);
+    return result;
+  }
+
+  #isMade({ start }: LockCall): boolean {
+    return this.#results.has(start) || this.#early.has(start);
+  }
+
+  async #undoAll(): Promise<void> {
+    for (const each of this.#early.values()) await this.#undo(each);
+  }
+
+  async #undo({ call, computed, result, context }: EarlyCall): Promise<void> {
+    this.#early.delete(call.start);
+    if (call.lock === "GET_LOCK" && result === 1) {
+      await this.#call({ ...call, lock: "RELEASE_LOCK" }, context, computed);
+    } else if (isRelease(call) && result) {
+      const message =
+        `${call.lock} took effect before the statement read any row; call it in a separate statement`;
+      context.warnings.push({ code: 1105, message });
     }
   }
 
   #pendingCall(
     calls: readonly LockCall[],
     reached: ReachedCall | undefined,
-  ): Omit<EarlyCall, "result"> | undefined {
+  ): PendingCall | undefined {
     const call = calls.find(({ start }) => start === reached?.start);
     if (call === undefined || this.#results.has(call.start)) return undefined;
     return { call, computed: reached!.values.map(argumentText) };
@@ -143,15 +184,14 @@ export class SessionLocks {
     return result === undefined ? NOT_CALLED : result;
   }
 
-  /** @param computed the arguments that SQLite reported */
   async #call(
-    { lock, values: plain, isNumeric }: LockCall,
+    call: LockCall,
     { database, signal, values }: LockContext,
     computed: readonly SqlParameter[] = [],
   ): Promise<number | null> {
+    const { lock, isNumeric } = call;
     if (lock === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll();
-    const given = plain?.map((each) => typeof each === "object" ? values[each.value] ?? null : each) ??
-      computed;
+    const given = plainArguments(call, values) ?? computed;
     const [name = "", seconds] = given.map(argumentText);
     if (name === "" || name.length > NAME_LENGTH_MAX) {
       throw new MysqlFailure(
@@ -181,9 +221,26 @@ export class SessionLocks {
 }
 
 /** An early call that MySQL would reject has no result, so it is made again if the statement reaches it. */
-function postponeFailure(error: unknown): null {
-  if (error instanceof MysqlFailure && (error.number === 3057 || error.number === 3058)) return null;
+function postponeFailure(error: unknown): undefined {
+  if (error instanceof MysqlFailure && (error.number === 3057 || error.number === 3058)) return undefined;
   throw error;
+}
+
+function plainArguments(
+  call: LockCall,
+  values: readonly SqlParameter[],
+): readonly SqlParameter[] | undefined {
+  return call.values?.map((each) => typeof each === "object" ? values[each.value] ?? null : each);
+}
+
+/** Returns undefined for RELEASE_ALL_LOCKS, and for a name that SQLite has not computed yet. */
+function nameOf(
+  call: LockCall,
+  values: readonly SqlParameter[],
+  computed: readonly string[] = [],
+): string | undefined {
+  const [name] = plainArguments(call, values) ?? computed;
+  return name === undefined ? undefined : argumentText(name).toLowerCase();
 }
 
 function argumentText(value: SqlParameter): string {

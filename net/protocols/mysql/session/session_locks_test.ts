@@ -128,7 +128,7 @@ Deno.test("a transaction's first write waits for a named lock before it takes th
     await client.expect("UPDATE t SET n = GET_LOCK('', 60)", 3057);
     await client.run("COMMIT");
     await holder.expect("SELECT GET_LOCK('a', 0)", "1");
-    await client.run(begin, "UPDATE t SET n = IF(IS_FREE_LOCK('a'), GET_LOCK('a', -1), 2)", "COMMIT");
+    await client.run(begin, "UPDATE t SET n = IF(IS_FREE_LOCK('a'), GET_LOCK('a', 1), 2)", "COMMIT");
     await holder.expect("SELECT RELEASE_ALL_LOCKS()", "1");
   }
 });

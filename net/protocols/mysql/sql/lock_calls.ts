@@ -5,11 +5,12 @@
  * SQLite reaches one that has no result yet, it fails with an error that identifies the call and its arguments. The
  * session then makes that call, and runs the statement again.
  *
- * In a transaction, the failed run would start the snapshot or take the write lock before GET_LOCK waits. The client
+ * The failed run would wait for the write lock, or start a transaction's snapshot, before GET_LOCK waits. The client
  * would then miss or block the holder's writes, so the session makes such a call early, and undoes it if it is skipped.
  */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import { DEFERRED_CALL } from "../../../../core/sql/deferred_call.ts";
 import { tooLong } from "../failure.ts";
 import type { Token } from "./grammar/statement.ts";
 
@@ -24,8 +25,11 @@ const CONDITIONAL: ReadonlySet<string> = new Set(
   "IF IIF CASE IFNULL COALESCE FIELD AND && OR || EXISTS FROM WHERE HAVING LIMIT UPDATE EXPLAIN DESCRIBE DESC SLEEP"
     .split(" "),
 );
-const MARK = "deferred lock call";
-const REACHED = new RegExp(`'${MARK} (\\d+)((?: (?:[0-9A-F]{2})*)*)'`);
+/** The words after which the rest of an expression may be skipped. */
+const SKIPS_EXPRESSION = /^(?:THEN|AND|&&|OR|\|\|)$/;
+/** The functions that always evaluate only their first argument. */
+const SKIPS_ARGUMENTS = /^(?:IF|IIF|IFNULL|COALESCE|FIELD|ELT)$/;
+const REACHED = new RegExp(`'${DEFERRED_CALL} (\\d+)((?: (?:[0-9A-F]{2})*)*)'`);
 
 /** Whether a statement may skip a lock function, or computes the arguments of one. */
 export function needsDeferredLocks(tokens: readonly Token[]): boolean {
@@ -33,6 +37,23 @@ export function needsDeferredLocks(tokens: readonly Token[]): boolean {
     CONDITIONAL.has(word) || needsDeferredLocks(inner) ||
     (LOCK_FUNCTION.test(word) && tokens[at + 1]?.inner.every(isPlainArgument) === false)
   );
+}
+
+/**
+ * Returns the offsets of the lock calls that are outside all branches, so that only a lack of rows skips them.
+ * @param caller the word before the parentheses that contain `tokens`
+ */
+export function callsOutsideBranches(tokens: readonly Token[], caller = ""): readonly number[] {
+  if (/^(?:EXPLAIN|DESCRIBE|DESC)$/.test(tokens[0]?.word ?? "")) return [];
+  const found: (readonly number[])[] = [];
+  let isInBranch = false;
+  for (const [at, { word, start, inner }] of tokens.entries()) {
+    if (word === "DUPLICATE" || (word === "," && SKIPS_ARGUMENTS.test(caller))) break;
+    isInBranch = word !== "," && word !== "WHERE" && (isInBranch || SKIPS_EXPRESSION.test(word));
+    if (isInBranch) continue;
+    found.push(LOCK_FUNCTION.test(word) ? [start] : callsOutsideBranches(inner, tokens[at - 1]?.word));
+  }
+  return found.flat();
 }
 
 function isPlainArgument({ kind, word }: Token, at: number, all: readonly Token[]): boolean {
@@ -46,7 +67,7 @@ export function deferredCall(placeholder: string, start: number, values: readonl
   const encoded = values.map((sql) =>
     ` || ' ' || hex(substr(CAST(${sql} AS BLOB), 1, ${4 * NAME_LENGTH_MAX + 1}))`
   );
-  const raise = `json_extract('0', '${MARK} ${start}'${encoded.join("")})`;
+  const raise = `json_extract('0', '${DEFERRED_CALL} ${start}'${encoded.join("")})`;
   return `CASE ${placeholder} WHEN ${NOT_CALLED} THEN ${raise} ELSE ${placeholder} END`;
 }
 
@@ -70,7 +91,7 @@ export function shortCircuited(operator: "AND" | "OR", terms: readonly string[])
   let skips = "";
   let length = 0;
   return terms.map((term) => {
-    const sql = skips !== "" && term.includes(MARK) ? `CASE${skips} ELSE ${term} END` : term;
+    const sql = skips !== "" && term.includes(DEFERRED_CALL) ? `CASE${skips} ELSE ${term} END` : term;
     skips += operator === "AND" ? ` WHEN NOT (${term}) THEN 0` : ` WHEN ${term} THEN 1`;
     length += sql.length;
     if (length > LIMITS.statementBytesMax) throw tooLong();

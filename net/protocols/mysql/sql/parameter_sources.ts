@@ -31,6 +31,7 @@ export interface LockCall {
   /** Identifies the call in its statement, because the translation may repeat it. */
   readonly start: number;
   readonly isDeferred: boolean;
+  readonly isInBranch: boolean;
   /** Whether the lock's name is a numeric literal. */
   readonly isNumeric: boolean;
   /** The literals or client parameters. Undefined if an argument is computed, in which case SQLite reports them. */

@@ -157,6 +157,7 @@ export class SqlWriter implements Context {
   columnCount = 0;
   /** Whether the statement may skip its lock functions. Undefined if it has none. See `lock_calls.ts`. */
   defersLocks: boolean | undefined;
+  locksOutsideBranches: ReadonlySet<number> | undefined;
   /** The number of references to tables, views and WITH queries that have been translated. */
   tableCount = 0;
   zoneTrial: Set<string> | undefined;

@@ -23,8 +23,7 @@ export function withCurrentTables<T>(
   count = 1,
 ): MaybePromise<T> {
   return catching(() => run(statement), (error) => {
-    const isChanged = error instanceof NodeError && error.message.endsWith(CHANGED_DEFINITION);
-    if (!isChanged || statement.definitions.length === 0) throw error;
+    if (!needsTranslation(error, statement)) throw error;
     if (count === TRANSLATIONS_MAX) {
       throw new MysqlFailure(1412, "HY000", "Table definition has changed, please retry transaction");
     }
@@ -37,4 +36,8 @@ export function withCurrentTables<T>(
       return andThen(translator.translateForSnapshot() ?? next, (own) => run({ ...own, definitions: [] }));
     });
   });
+}
+
+export function needsTranslation(error: unknown, { definitions }: ClientStatement): boolean {
+  return error instanceof NodeError && error.message.endsWith(CHANGED_DEFINITION) && definitions.length > 0;
 }

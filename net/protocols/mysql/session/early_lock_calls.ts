@@ -1,0 +1,43 @@
+import type { LockCall } from "../sql/parameter_sources.ts";
+
+/** What a run of a statement takes before it can reach a lock call. */
+export type RunTakes = "write lock" | "snapshot" | "nothing";
+
+/**
+ * Chooses the deferred calls to make before a statement runs. A probe cannot replace this, because it may see other
+ * rows, and itself waits for the write lock. The calls keep their order, so the first one that must wait ends the list.
+ * @param nameOf returns undefined if a call can concern any lock
+ */
+export function earlyLockCalls(
+  calls: readonly LockCall[],
+  nameOf: (call: LockCall) => string | undefined,
+  takes: RunTakes,
+  canProbe: boolean,
+): readonly LockCall[] {
+  if (takes === "nothing") return [];
+  const writes = takes === "write lock";
+  const names = new Set(calls.map(nameOf));
+  const areIndependent = calls.length === 1 || (names.size === calls.length && !names.has(undefined));
+  const taken = new Set<string | undefined>();
+  const early: LockCall[] = [];
+  for (const call of calls) {
+    if (call.values === undefined) break;
+    const name = nameOf(call);
+    if (call.lock === "GET_LOCK") {
+      // A query's probe waits for nothing, so it can decide a branch.
+      if (call.isInBranch && canProbe && !writes) break;
+      taken.add(name);
+    } else if (isRelease(call)) {
+      // A release cannot be undone, but the holder of the write lock may be waiting for it.
+      if (!writes || call.isInBranch || !areIndependent) break;
+    } else if (taken.has(name)) {
+      continue;
+    }
+    early.push(call);
+  }
+  return early;
+}
+
+export function isRelease({ lock }: LockCall): boolean {
+  return lock.startsWith("RELEASE");
+}

@@ -151,3 +151,20 @@ Deno.test("a result column is named as the query spells it, except on an upgrade
     deepStrictEqual(await client.rows("SHOW WARNINGS"), []);
   });
 });
+
+Deno.test("SHOW WARNINGS reports column lengths that fit a signed integer", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE locked (n INT)");
+    for (const dialect of ["mysql", "sqlite"]) {
+      await client.run(`SET walraft_dialect = '${dialect}'`);
+      await client.run("LOCK TABLES locked READ");
+      const response = await client.query("SHOW WARNINGS");
+      deepStrictEqual(typesOf(response), "text longLong text");
+      deepStrictEqual("columns" in response && response.columns.map(({ length }) => length), [
+        28,
+        20,
+        65_532,
+      ]);
+    }
+  });
+});

@@ -27,6 +27,7 @@ export interface Column {
   readonly orgTable: string;
   readonly name: string;
   readonly orgName: string;
+  readonly length: number;
   readonly type: number;
   readonly flags: number;
 }
@@ -267,8 +268,17 @@ function readColumn(payload: Uint8Array): Column {
     { length: 6 },
     () => TEXT.decode(reader.counted()),
   ) as [string, string, string, string, string, string];
-  reader.bytes(1 + 2 + 4);
-  return { schema, table, orgTable, name, orgName, type: reader.u8(), flags: reader.u16() };
+  reader.bytes(1 + 2);
+  return {
+    schema,
+    table,
+    orgTable,
+    name,
+    orgName,
+    length: reader.u32(),
+    type: reader.u8(),
+    flags: reader.u16(),
+  };
 }
 
 function readTextRow(reader: PayloadReader, columns: readonly Column[]): (string | null)[] {

@@ -10,7 +10,7 @@ import { type RunPlan, runPlanOf } from "../sql/run_plan.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
 import { preparedScript } from "../sql/script.ts";
 import { settingsOf } from "../sql/settings.ts";
-import { warningsText } from "../sql/warnings.ts";
+import { WARNING_TYPES, warningsText } from "../sql/warnings.ts";
 import { withCurrentTables } from "../tables/changed_tables.ts";
 import { warn, type Warning } from "../values/assignment.ts";
 import { analyzeTables } from "./analyze_tables.ts";
@@ -207,12 +207,16 @@ export class ClientSession {
           (message) => warnings.push({ code: 1105, message }),
         ).then((shown) => shown === undefined ? { ...DONE, warnings } : respond(shown));
       }
-      case "warnings":
-        return respond(
-          action.isCount
-            ? `SELECT ${this.facts.warnings.length} AS "@@session.warning_count"`
-            : warningsText(this.facts.warnings),
+      case "warnings": {
+        const { warnings } = this.facts;
+        if (action.isCount) return respond(`SELECT ${warnings.length} AS "@@session.warning_count"`);
+        const tables = { ...statement.tables, types: WARNING_TYPES };
+        return this.runner.respond(
+          { ...statement, tables, isSqliteDialect: false },
+          warningsText(warnings),
+          call,
         );
+      }
       case "explain":
         return this.runner.rowsOf(statement, parameters(), signal)
           .then((steps) => respond(planText(steps.map((step) => String(step[3])))));

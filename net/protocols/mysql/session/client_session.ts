@@ -171,7 +171,10 @@ export class ClientSession {
   }
 
   #lockContext(statement: ClientStatement, parts: readonly SqliteStatement[], call: Invocation): LockContext {
-    const { commitsEachStatement, mayHoldLock, warnings } = this.transactions;
+    const { commitsEachStatement, mayHoldLock, session, warnings } = this.transactions;
+    const takes = this.#takenByRun(statement, parts);
+    const mayBeConcurrent = session.transaction.isConcurrent ||
+      (!commitsEachStatement && takes !== "nothing");
     return {
       values: call.values,
       signal: call.signal,
@@ -179,7 +182,8 @@ export class ClientSession {
       probe: commitsEachStatement || mayHoldLock
         ? undefined
         : () => probeLockCalls(this.runner, statement, parts, call),
-      takes: this.#takenByRun(statement, parts),
+      takes,
+      mayDefer: !mayBeConcurrent || this.#deps.node.supports("exact_lock_names"),
       warnings,
     };
   }

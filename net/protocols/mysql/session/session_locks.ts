@@ -18,6 +18,8 @@ export interface LockContext {
   /** Set in a transaction that does not hold the write lock. See `probeLockCalls`. */
   readonly probe: (() => Promise<ReachedCall | undefined>) | undefined;
   readonly takes: RunTakes;
+  /** False if the leader may run release 0.8, where a deferred call makes a concurrent transaction take the write lock. */
+  readonly mayDefer: boolean;
   readonly warnings: Warning[];
 }
 
@@ -71,7 +73,8 @@ export class SessionLocks {
     work: () => MaybePromise<T>,
   ): Promise<T> {
     for (const call of calls) {
-      if (call.isDeferred || this.#results.has(call.start)) continue;
+      const isDeferred = call.isDeferred && (context.mayDefer || call.values === undefined);
+      if (isDeferred || this.#isMade(call)) continue;
       this.#results.set(call.start, await this.#call(call, context));
     }
     await this.#callEarly(calls, context);

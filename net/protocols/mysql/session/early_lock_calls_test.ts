@@ -61,7 +61,14 @@ Deno.test("a write releases a named lock for which the holder of the write lock 
   const waiter = sessions.connect();
   const client = sessions.connect();
   await client.run("SET innodb_lock_wait_timeout = 1");
-  for (const release of ["RELEASE_LOCK('a')", "IF(RELEASE_LOCK('a'), 1, 0)", "RELEASE_ALL_LOCKS()"]) {
+  for (
+    const release of [
+      "RELEASE_LOCK('a')",
+      "IF(RELEASE_LOCK('a'), 1, 0)",
+      "RELEASE_ALL_LOCKS()",
+      "RELEASE_LOCK('a') * IS_FREE_LOCK('b')",
+    ]
+  ) {
     await client.run("DO GET_LOCK('a', 0)");
     await waiter.run("BEGIN", "UPDATE t SET n = 20");
     const sent = waiter.send("DO GET_LOCK('a', 60); COMMIT; DO RELEASE_LOCK('a')");
@@ -83,6 +90,7 @@ Deno.test("early calls do not change what other lock functions return or release
     ["UPDATE t SET n = IF(0, $, IS_FREE_LOCK(LOWER('A')))", "1,1"],
     ["UPDATE t SET n = IF(0, $, RELEASE_LOCK('a'))", "NULL,1"],
     ["UPDATE t SET n = IF(0, $, 0) + RELEASE_ALL_LOCKS()", "1,0"],
+    ["UPDATE t SET n = RELEASE_LOCK('h') WHERE $", "1,1"],
     ["UPDATE t SET n = $ WHERE IS_FREE_LOCK('a')", "1,2"],
     ["UPDATE t SET n = IS_FREE_LOCK('a') WHERE $", "0,2"],
     ["UPDATE t SET n = IS_FREE_LOCK('a') + $ + IS_FREE_LOCK('a')", "2,2"],
@@ -138,4 +146,14 @@ Deno.test("during an upgrade, a transaction that may be concurrent makes its cal
     await client.run(sql.replace("$", "IF(0, GET_LOCK('a', 0), 2)"), "COMMIT");
     deepStrictEqual([sql, await client.query("SELECT RELEASE_ALL_LOCKS()")], [sql, heldCount]);
   }
+});
+
+Deno.test("a skipped GET_LOCK never waits if its statement takes no snapshot or write lock that lasts", async () => {
+  await using sessions = await MysqlSessions.start();
+  const client = sessions.connect();
+  await sessions.connect().run("DO GET_LOCK('a', 0)");
+  const skipped = "IF(IS_FREE_LOCK('a'), GET_LOCK('a', -1), 2)";
+  await client.expect(`SELECT ${skipped} FROM t`, "2");
+  await client.expect(`BEGIN; SELECT ${skipped}`, "2");
+  await client.expect(`UPDATE t SET n = 1; UPDATE t SET n = ${skipped}; SELECT n FROM t`, "2");
 });

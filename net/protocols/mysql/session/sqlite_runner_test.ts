@@ -61,7 +61,7 @@ Deno.test("a write whose outcome is unknown is not sent again", async () => {
   sessions.faults.write = () =>
     Promise.reject(new NodeError("commit_unknown", `No response to write ${++count}`));
   for (
-    const sql of ["DELETE FROM t", "DROP TABLE IF EXISTS t", "UPDATE t SET n = IF(0, GET_LOCK('a', 0), 1)"]
+    const sql of ["DELETE FROM t", "DROP TABLE IF EXISTS t", "UPDATE t SET n = IF(0, GET_LOCK(1 + 1, 0), 1)"]
   ) await a.expect(sql, 1105);
   strictEqual(count, 3);
 });

@@ -1,7 +1,7 @@
 import type { Warning } from "../values/assignment.ts";
 import { quoted } from "./literals.ts";
 
-/** asyncmy fetches warnings by itself, and loses its connection if a column reports the default length of 4 GiB. */
+/** asyncmy fetches warnings automatically, and loses its connection if a column reports the default length of 4 GiB. */
 export const WARNING_TYPES = "varchar(7),exact|bigint|varchar(16383),exact";
 
 /** Returns the query for SHOW WARNINGS. */

@@ -1,17 +1,16 @@
 /**
  * SQLite cannot wait for a named lock, so the session makes each call and binds its result as a parameter.
  *
- * If a statement always evaluates its calls, the session makes them first. Otherwise, the calls are deferred: when
- * SQLite reaches one that has no result yet, it fails with an error that identifies the call and its arguments. The
- * session then makes that call, and runs the statement again.
+ * The session makes the calls first if a statement always evaluates them, or if SQLite could drop one. Otherwise, they are
+ * deferred: when SQLite reaches one that has no result yet, it fails with an error that identifies the call and its
+ * arguments. The session then makes that call, and runs the statement again.
  *
  * The failed run would wait for the write lock, or start a transaction's snapshot, before GET_LOCK waits. The client
  * would then miss or block the holder's writes, so the session makes such a call early, and undoes it if it is skipped.
  */
 import { NodeError } from "../../../../core/base/errors.ts";
-import { LIMITS } from "../../../../core/base/limits.ts";
 import { DEFERRED_CALL } from "../../../../core/sql/deferred_call.ts";
-import { tooLong } from "../failure.ts";
+import { mayDropLockCall } from "./dropped_lock_calls.ts";
 import type { Token } from "./grammar/statement.ts";
 
 export const LOCK_FUNCTION = /^(?:GET_LOCK|RELEASE_LOCK|IS_FREE_LOCK|IS_USED_LOCK|RELEASE_ALL_LOCKS)$/;
@@ -22,7 +21,7 @@ export const NOT_CALLED = -1;
 
 /** The words that can skip or delay an expression. */
 const CONDITIONAL: ReadonlySet<string> = new Set(
-  "IF IIF CASE IFNULL COALESCE FIELD AND && OR || EXISTS FROM WHERE HAVING LIMIT UPDATE EXPLAIN DESCRIBE DESC SLEEP"
+  "IF IIF CASE IFNULL COALESCE FIELD AND && OR || EXISTS FROM WHERE HAVING LIMIT UPDATE SLEEP"
     .split(" "),
 );
 /** The words after which the rest of an expression may be skipped. */
@@ -31,8 +30,16 @@ const SKIPS_EXPRESSION = /^(?:THEN|AND|&&|OR|\|\|)$/;
 const SKIPS_ARGUMENTS = /^(?:IF|IIF|IFNULL|COALESCE|FIELD|ELT)$/;
 const REACHED = new RegExp(`'${DEFERRED_CALL} (\\d+)((?: (?:[0-9A-F]{2})*)*)'`);
 
+export function defersLocks(tokens: readonly Token[]): boolean {
+  return isExplain(tokens) || (needsDeferredLocks(tokens) && !mayDropLockCall(tokens));
+}
+
+function isExplain([first]: readonly Token[]): boolean {
+  return /^(?:EXPLAIN|DESCRIBE|DESC)$/.test(first?.word ?? "");
+}
+
 /** Whether a statement may skip a lock function, or computes the arguments of one. */
-export function needsDeferredLocks(tokens: readonly Token[]): boolean {
+function needsDeferredLocks(tokens: readonly Token[]): boolean {
   return tokens.some(({ word, inner }, at) =>
     CONDITIONAL.has(word) || needsDeferredLocks(inner) ||
     (LOCK_FUNCTION.test(word) && tokens[at + 1]?.inner.every(isPlainArgument) === false)
@@ -44,7 +51,7 @@ export function needsDeferredLocks(tokens: readonly Token[]): boolean {
  * @param caller the word before the parentheses that contain `tokens`
  */
 export function callsOutsideBranches(tokens: readonly Token[], caller = ""): readonly number[] {
-  if (/^(?:EXPLAIN|DESCRIBE|DESC)$/.test(tokens[0]?.word ?? "")) return [];
+  if (isExplain(tokens)) return [];
   const found: (readonly number[])[] = [];
   let isInBranch = false;
   for (const [at, { word, start, inner }] of tokens.entries()) {
@@ -86,15 +93,16 @@ export function reachedCall(error: unknown): ReachedCall | undefined {
   };
 }
 
-/** Makes each term with a deferred call depend on the terms before it. Outside a filter, SQLite evaluates all terms. */
-export function shortCircuited(operator: "AND" | "OR", terms: readonly string[]): readonly string[] {
-  let skips = "";
-  let length = 0;
-  return terms.map((term) => {
-    const sql = skips !== "" && term.includes(DEFERRED_CALL) ? `CASE${skips} ELSE ${term} END` : term;
-    skips += operator === "AND" ? ` WHEN NOT (${term}) THEN 0` : ` WHEN ${term} THEN 1`;
-    length += sql.length;
-    if (length > LIMITS.statementBytesMax) throw tooLong();
-    return sql;
-  });
+/**
+ * Joins terms so that SQLite evaluates them in order until the result is known, as it does with an IN list of two values.
+ * Outside a filter, its own operators evaluate all terms, or none if a literal decides the result.
+ */
+export function shortCircuited(operator: "AND" | "OR", terms: readonly string[]): string {
+  if (terms.length === 1 || !terms.some((term) => term.includes(DEFERRED_CALL))) {
+    return terms.join(` ${operator} `);
+  }
+  const middle = Math.floor(terms.length / 2);
+  const halves = [terms.slice(0, middle), terms.slice(middle)];
+  const negated = halves.map((half) => `NOT (${shortCircuited(operator, half)})`).join(", ");
+  return operator === "AND" ? `1 NOT IN (${negated})` : `0 IN (${negated})`;
 }

@@ -9,7 +9,7 @@ import { asRead, onInstants } from "../expressions/session_zone.ts";
 import { builtIn, notInSchema, type Value } from "../expressions/value.ts";
 import type { Call, Expression } from "../grammar/expression_tree.ts";
 import { keyOf, toBinary, toText } from "../literals.ts";
-import { callsOutsideBranches, deferredCall, LOCK_FUNCTION, needsDeferredLocks } from "../lock_calls.ts";
+import { callsOutsideBranches, deferredCall, defersLocks, LOCK_FUNCTION } from "../lock_calls.ts";
 import type { LockCall } from "../parameter_sources.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { isAggregate, translateAggregate } from "./aggregates.ts";
@@ -96,14 +96,17 @@ function connectionCall(writer: SqlWriter, call: Call): Value | undefined {
 
 function lockCall(writer: SqlWriter, { name, values, start = 0 }: Call): string {
   if (writer.isDefinition) throw notInSchema(name);
-  writer.defersLocks ??= needsDeferredLocks(writer.statement.tokens);
+  writer.defersLocks ??= defersLocks(writer.statement.tokens);
   writer.locksOutsideBranches ??= new Set(callsOutsideBranches(writer.statement.tokens));
   const plain = values.map(lockArgument);
   const isPlain = plain.every((value) => value !== undefined);
+  if (!isPlain && !writer.defersLocks) {
+    throw unsupported(`${name} with computed arguments in this statement (call it in a separate one)`);
+  }
   const call: LockCall = {
     lock: name,
     start,
-    isDeferred: writer.defersLocks || !isPlain,
+    isDeferred: writer.defersLocks,
     isInBranch: !writer.locksOutsideBranches.has(start),
     isNumeric: typeof plain[0] === "string" && values[0]!.kind !== "string",
     values: isPlain ? plain : undefined,

@@ -152,7 +152,7 @@ export function operation(context: Context, name: string, given: readonly Value[
       const level = name === "AND" ? Level.and : Level.or;
       const terms = values.map((each) => operand(asCondition(context, each), level));
       const isGuarded = context.defersLocks === true && !context.isFilter;
-      const sql = (isGuarded ? shortCircuited(name, terms) : terms).join(` ${name} `);
+      const sql = isGuarded ? shortCircuited(name, terms) : terms.join(` ${name} `);
       return { sql, type: BOOLEAN, level };
     }
     case "XOR":

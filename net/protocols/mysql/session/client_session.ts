@@ -183,6 +183,7 @@ export class ClientSession {
         ? undefined
         : () => probeLockCalls(this.runner, statement, parts, call),
       takes,
+      wait: this.transactions.waitIn(statement.database ?? this.facts.database),
       mayDefer: !mayBeConcurrent || this.#deps.node.supports("exact_lock_names"),
       warnings,
     };

@@ -15,27 +15,26 @@ export function earlyLockCalls(
   canProbe: boolean,
 ): readonly LockCall[] {
   if (takes === "nothing") return [];
-  const writes = takes === "write lock";
-  const names = new Set(calls.map(nameOf));
-  const areIndependent = calls.length === 1 || (names.size === calls.length && !names.has(undefined));
   const taken = new Set<string | undefined>();
   const early: LockCall[] = [];
   for (const call of calls) {
-    if (call.values === undefined) break;
+    // A release cannot be undone.
+    if (call.values === undefined || isRelease(call)) break;
     const name = nameOf(call);
-    if (call.lock === "GET_LOCK") {
+    if (isTake(call)) {
       // A query's probe waits for nothing, so it can decide a branch.
-      if (call.isInBranch && canProbe && !writes) break;
+      if (call.isInBranch && canProbe && takes === "snapshot") break;
       taken.add(name);
-    } else if (isRelease(call)) {
-      // A release cannot be undone, but the holder of the write lock may be waiting for it.
-      if (!writes || call.isInBranch || !areIndependent) break;
     } else if (taken.has(name)) {
       continue;
     }
     early.push(call);
   }
   return early;
+}
+
+export function isTake({ lock }: LockCall): boolean {
+  return lock === "GET_LOCK";
 }
 
 export function isRelease({ lock }: LockCall): boolean {

@@ -42,6 +42,7 @@ Deno.test("a write waits for a named lock whose holder has the write lock for a 
     "n + 1 WHERE id = 1 AND $ AND RELEASE_LOCK('a')",
     "n + IS_FREE_LOCK('a') + $ WHERE n = 20",
     "n + IF(IS_FREE_LOCK('b'), $, 0)",
+    "n + 1 WHERE id = 1 AND RELEASE_LOCK('b') IS NULL AND $",
     "n + IF(IS_USED_LOCK('a') = CONNECTION_ID(), 0, $)",
   ];
   for (const begin of ["DO 1", "BEGIN"]) {
@@ -56,29 +57,55 @@ Deno.test("a write waits for a named lock whose holder has the write lock for a 
   }
 });
 
-Deno.test("a write releases a named lock for which the holder of the write lock waits", async () => {
-  await using sessions = await MysqlSessions.start();
+Deno.test("a statement releases a named lock for which the holder of the write lock waits", async () => {
+  await using sessions = await MysqlSessions.start(2);
   const waiter = sessions.connect();
-  const client = sessions.connect();
+  const client = sessions.connect(2);
   await client.run("SET innodb_lock_wait_timeout = 1");
-  for (
-    const release of [
-      "RELEASE_LOCK('a')",
-      "IF(RELEASE_LOCK('a'), 1, 0)",
-      "RELEASE_ALL_LOCKS()",
-      "RELEASE_LOCK('a') * IS_FREE_LOCK('b')",
-    ]
-  ) {
-    await client.run("DO GET_LOCK('a', 0)");
-    await waiter.run("BEGIN", "UPDATE t SET n = 20");
-    const sent = waiter.send("DO GET_LOCK('a', 60); COMMIT; DO RELEASE_LOCK('a')");
-    await client.run(`UPDATE t SET id = 1 AND 1, n = n + ${release} WHERE id = 1 AND n > 0`);
-    await client.expect("SHOW WARNINGS", "");
-    await sessions.cluster.finish(sent);
-    await client.expect("SELECT n FROM t", "21");
+  const statements = [
+    "UPDATE t SET n = n + RELEASE_ALL_LOCKS()",
+    "UPDATE t SET n = n + 1 WHERE id = 1 AND $",
+    "UPDATE t SET n = n + IF(n > 0, $, 0)",
+    "UPDATE t SET n = n + 1 WHERE IS_USED_LOCK('a') = CONNECTION_ID() AND $",
+    "UPDATE t SET n = n + $ * GET_LOCK('a', 60)",
+    "SELECT $, RAND() FROM t; UPDATE t SET n = n + 1",
+    "SELECT IF(RAND() < 2, $, 0); UPDATE t SET n = n + 1",
+    "SELECT $ FROM t; UPDATE t SET n = n + 1",
+  ];
+  for (const begin of ["DO 1", "BEGIN"]) {
+    for (const sql of statements) {
+      await client.run("DO GET_LOCK('a', 0)");
+      await waiter.run("BEGIN", "UPDATE t SET n = 20");
+      const waited = waiter.send("DO GET_LOCK('a', 1); COMMIT; SELECT RELEASE_LOCK('a')");
+      await client.run(`${begin}; ${sql.replace("$", "RELEASE_LOCK('a')")}; COMMIT`);
+      deepStrictEqual([begin, sql, await sessions.cluster.finish(waited)], [begin, sql, "1"]);
+      await client.expect("DO RELEASE_ALL_LOCKS(); SELECT n FROM t", "21");
+    }
   }
-  await client.run("DO GET_LOCK('a', 0)", "UPDATE t SET n = RELEASE_LOCK('a') WHERE id = 9");
-  match(String(await client.query("SHOW WARNINGS")), /RELEASE_LOCK took effect/);
+});
+
+Deno.test("a write makes a skipped release only after a long wait for the write lock, and then warns", async () => {
+  await using sessions = await MysqlSessions.start();
+  const writer = sessions.connect();
+  const client = sessions.connect();
+  const cases = [
+    ["IF(n, 1, $)", 100, "1", /^$/],
+    ["IF(n, 1, $)", 500, "0", /RELEASE_LOCK took effect/],
+    ["IF(n, $, 1)", 500, "0", /^$/],
+    ["IF(n, 1, $ + GET_LOCK('a', 0))", 500, "1", /GET_LOCK took effect/],
+    ["IF(n, 1, GET_LOCK('a', 0) + IS_FREE_LOCK('a'))", 500, "1", /^$/],
+    ["IF(n, 1, $ + IS_FREE_LOCK(LOWER('A')))", 500, "1", /^$/],
+  ] as const;
+  for (const [value, waitMs, heldCount, warning] of cases) {
+    await client.run("DO GET_LOCK('a', 0)");
+    await writer.run("BEGIN IMMEDIATE");
+    const sent = client.send(`UPDATE t SET n = ${value.replace("$", "RELEASE_LOCK('a')")}; SHOW WARNINGS`);
+    await sessions.cluster.advance(waitMs);
+    await writer.run("COMMIT");
+    match(String(await sessions.cluster.finish(sent)), warning);
+    await sessions.cluster.advance(500);
+    deepStrictEqual([value, await client.query("SELECT RELEASE_ALL_LOCKS()")], [value, heldCount]);
+  }
 });
 
 Deno.test("early calls do not change what other lock functions return or release", async () => {
@@ -102,6 +129,7 @@ Deno.test("early calls do not change what other lock functions return or release
     ["UPDATE t SET n = n > 0 OR (RELEASE_LOCK('h'))", "1,1"],
     ["INSERT INTO t (n) VALUES (1) ON DUPLICATE KEY UPDATE id = id, n = RELEASE_LOCK('h')", "10,1"],
     ["EXPLAIN UPDATE t SET id = RAND(), n = RELEASE_LOCK('h')", "10,1"],
+    ["UPDATE t SET n = RELEASE_LOCK('h') WHERE id = 9", "10,1"],
     ["SELECT RELEASE_LOCK('h') FROM t WHERE id = 0", "10,1"],
   ] as const;
   for (const begin of ["DO 1", "BEGIN"]) {

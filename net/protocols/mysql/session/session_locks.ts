@@ -3,12 +3,13 @@ import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts"
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
-import { earlyLockCalls, isRelease, type RunTakes } from "./early_lock_calls.ts";
+import { earlyLockCalls, isRelease, isTake, type RunTakes } from "./early_lock_calls.ts";
 import { HeldLocks, type HeldLocksDeps } from "./held_locks.ts";
 import { NAME_LENGTH_MAX, NOT_CALLED, type ReachedCall, reachedCall } from "../sql/lock_calls.ts";
 import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
 import type { Warning } from "../values/assignment.ts";
+import { whenBlocked, type WriterWait } from "./writer_wait.ts";
 
 export interface LockContext {
   /** The parameter values that the client sent. */
@@ -18,6 +19,7 @@ export interface LockContext {
   /** Set in a transaction that does not hold the write lock. See `probeLockCalls`. */
   readonly probe: (() => Promise<ReachedCall | undefined>) | undefined;
   readonly takes: RunTakes;
+  readonly wait: WriterWait;
   /** False if the leader may run release 0.8, where a deferred call makes a concurrent transaction take the write lock. */
   readonly mayDefer: boolean;
   readonly warnings: Warning[];
@@ -42,6 +44,8 @@ export class SessionLocks {
   /** The results in the current statement, by `LockCall.start`. */
   readonly #results = new Map<number, number | null>();
   readonly #early = new Map<number, EarlyCall>();
+  /** Whether the statement has made a release early. Undoing only its other calls could then lose a lock. */
+  #keepsEarly = false;
 
   /** @param beforeTake is called with the current database before each GET_LOCK */
   constructor(deps: HeldLocksDeps, beforeTake: (database: string) => Promise<void>) {
@@ -53,6 +57,7 @@ export class SessionLocks {
   beginStatement(): void {
     if (this.#results.size > 0) this.#results.clear();
     if (this.#early.size > 0) this.#early.clear();
+    this.#keepsEarly = false;
   }
 
   /** Runs `work`, which runs `parts` atomically, and makes the calls that it needs. */
@@ -92,22 +97,58 @@ export class SessionLocks {
 
   async #callEarly(calls: readonly LockCall[], context: LockContext): Promise<void> {
     const { takes, probe, values } = context;
-    for (const call of earlyLockCalls(calls, (call) => nameOf(call, values), takes, probe !== undefined)) {
+    await this.#callAll(
+      earlyLockCalls(calls, (call) => nameOf(call, values), takes, probe !== undefined),
+      context,
+    );
+  }
+
+  async #callAll(calls: readonly LockCall[], context: LockContext): Promise<void> {
+    for (const call of calls) {
       if (this.#isMade(call)) continue;
       const result = await this.#call(call, context).catch(postponeFailure);
       if (result !== undefined) this.#early.set(call.start, { call, computed: [], result, context });
     }
   }
 
+  /** Makes all remaining calls if `run` is kept waiting for the write lock, whose holder may be waiting for a release. */
+  async #unblocking<T>(
+    calls: readonly LockCall[],
+    context: LockContext,
+    run: () => MaybePromise<T>,
+  ): Promise<T> {
+    const remaining = calls.filter((call) => !this.#isMade(call));
+    const releases = remaining.some(isRelease);
+    const waits = remaining.some(isTake);
+    if (!(releases || waits) || calls.some(({ values }) => values === undefined)) return await run();
+    let made: Promise<void> | undefined;
+    const stopWatching = whenBlocked(context.wait, () => {
+      this.#keepsEarly ||= releases;
+      // The run may still commit, so a call reports its failure only if it is reached and fails again.
+      made = this.#callAll(remaining, context).catch(() => {});
+    });
+    try {
+      return await run();
+    } catch (error) {
+      // The time in GET_LOCK does not count toward the lock wait timeout.
+      const isTimeout = error instanceof MysqlFailure && error.number === 1205;
+      if (!isTimeout || !waits) throw error;
+    } finally {
+      stopWatching();
+      await made;
+    }
+    return await run();
+  }
+
   /** Makes the calls that a probe reaches, until no GET_LOCK is left that could wait in the transaction. */
   async #probe(calls: readonly LockCall[], context: LockContext): Promise<void> {
     if (context.probe === undefined) return;
     const taken: EarlyCall[] = [];
-    while (calls.some((call) => call.lock === "GET_LOCK" && !this.#isMade(call))) {
-      const pending = this.#pendingCall(calls, await context.probe());
+    while (calls.some((call) => isTake(call) && !this.#isMade(call))) {
+      const pending = this.#pendingCall(calls, await this.#unblocking(calls, context, context.probe));
       if (pending === undefined) break;
       const result = await this.#reach(pending, context);
-      if (pending.call.lock === "GET_LOCK") taken.push({ ...pending, result, context });
+      if (isTake(pending.call)) taken.push({ ...pending, result, context });
       // A release may already have undone the earlier calls.
       if (isRelease(pending.call)) taken.length = 0;
     }
@@ -115,6 +156,8 @@ export class SessionLocks {
       this.#results.delete(each.call.start);
       this.#early.set(each.call.start, each);
     }
+    // The transaction may see rows that the probe did not.
+    await this.#callEarly(calls.filter(isTake), context);
   }
 
   async #withDeferredCalls<T>(
@@ -125,7 +168,7 @@ export class SessionLocks {
     // Each failed run adds a result, so the number of calls bounds the loop.
     for (;;) {
       try {
-        return await work();
+        return await this.#unblocking(calls, context, work);
       } catch (error) {
         const pending = this.#pendingCall(calls, reachedCall(error));
         if (pending === undefined) throw error;
@@ -145,7 +188,9 @@ export class SessionLocks {
       if (each.call.start === call.start) {
         this.#early.delete(call.start);
         result = each.result;
-      } else if (each.call.lock !== call.lock && (!isMade || each.call.start < call.start)) {
+      } else if (
+        !this.#keepsEarly && each.call.lock !== call.lock && (!isMade || each.call.start < call.start)
+      ) {
         await this.#undo(each);
       }
     }
@@ -164,11 +209,12 @@ export class SessionLocks {
 
   async #undo({ call, computed, result, context }: EarlyCall): Promise<void> {
     this.#early.delete(call.start);
-    if (call.lock === "GET_LOCK" && result === 1) {
+    if (!result || !(isTake(call) || isRelease(call))) return;
+    if (!this.#keepsEarly) {
       await this.#call({ ...call, lock: "RELEASE_LOCK" }, context, computed);
-    } else if (isRelease(call) && result) {
+    } else {
       const message =
-        `${call.lock} took effect before the statement read any row; call it in a separate statement`;
+        `A skipped ${call.lock} took effect during the wait for the write lock; call it in a separate statement`;
       context.warnings.push({ code: 1105, message });
     }
   }

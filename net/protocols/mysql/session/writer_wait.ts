@@ -21,6 +21,8 @@ export interface WriterWait {
 const POLL_MS = 1_000;
 /** If less than this much of the timeout remains, the wait counts as timed out, which avoids another check. */
 const SLACK_MS = 100;
+/** Longer than the usual wait for other writes, but well below MySQL's shortest lock timeout of one second. */
+const BLOCKED_MS = 250;
 
 /**
  * Runs a statement, canceling it if it waits too long for the database's write lock. Without this timeout, an
@@ -50,6 +52,30 @@ export async function withinWait<Response>(
     isOver = true;
     stop();
   }
+}
+
+/** Calls `action` once if a statement is kept waiting for the write lock. Returns a function that ends the watch. */
+export function whenBlocked(
+  { node, clock, database, activityId }: WriterWait,
+  action: () => void,
+): () => void {
+  let isOver = false;
+  const look = async (): Promise<void> => {
+    const isBlocked = await node.activity(database).then(
+      ({ activities }) =>
+        activities.some(({ id, state }) => id === activityId && state === "waits_for_writer"),
+      // The statement itself reports an unreachable cluster.
+      () => false,
+    );
+    if (isOver) return;
+    if (isBlocked) action();
+    else stop = clock.after(BLOCKED_MS, look);
+  };
+  let stop = clock.after(BLOCKED_MS, look);
+  return () => {
+    isOver = true;
+    stop();
+  };
 }
 
 /** Returns MySQL's error for NOWAIT in place of a timeout, and any other error unchanged. */

@@ -1,4 +1,5 @@
 import { deepStrictEqual, match } from "node:assert/strict";
+import { NodeError } from "../../../../core/base/errors.ts";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
 
 Deno.test("lock functions never make a concurrent transaction block other writers", async () => {
@@ -91,6 +92,7 @@ Deno.test("a write makes a skipped release only after a long wait for the write 
   const cases = [
     ["IF(n, 1, $)", 100, "1", /^$/],
     ["IF(n, 1, $)", 500, "0", /RELEASE_LOCK took effect/],
+    ["IF(n, 1, RELEASE_LOCK('b'))", 500, "1", /^$/],
     ["IF(n, $, 1)", 500, "0", /^$/],
     ["IF(n, 1, $ + GET_LOCK('a', 0))", 500, "1", /GET_LOCK took effect/],
     ["IF(n, 1, GET_LOCK('a', 0) + IS_FREE_LOCK('a'))", 500, "1", /^$/],
@@ -184,4 +186,43 @@ Deno.test("a skipped GET_LOCK never waits if its statement takes no snapshot or 
   await client.expect(`SELECT ${skipped} FROM t`, "2");
   await client.expect(`BEGIN; SELECT ${skipped}`, "2");
   await client.expect(`UPDATE t SET n = 1; UPDATE t SET n = ${skipped}; SELECT n FROM t`, "2");
+});
+
+Deno.test("a slow statement keeps its lock unless it is the one that waits for the write lock", async () => {
+  await using sessions = await MysqlSessions.start();
+  const client = sessions.connect();
+  await client.run("DO GET_LOCK('a', 0)", "SELECT n FROM t");
+  const writer = sessions.connect();
+  await writer.run("BEGIN IMMEDIATE");
+  const other = sessions.connect().send("UPDATE t SET n = 2");
+  await sessions.cluster.advance(100);
+  const gate = Promise.withResolvers<void>();
+  sessions.faults.query = async (request) => {
+    if (request.database === "main") await gate.promise;
+    return await sessions.cluster.node(1).query(request);
+  };
+  const sent = client.send("SELECT IF(n, 1, RELEASE_LOCK('a')) FROM t");
+  await sessions.cluster.advance(1_000);
+  gate.resolve();
+  await writer.run("COMMIT");
+  await sessions.cluster.finish(Promise.all([sent, other]));
+  await client.expect("SELECT RELEASE_ALL_LOCKS()", "1");
+});
+
+Deno.test("a write with lock calls is not repeated after an unknown outcome or a plain timeout", async () => {
+  await using sessions = await MysqlSessions.start();
+  const client = sessions.connect();
+  const writer = sessions.connect();
+  await writer.run("BEGIN IMMEDIATE");
+  const sent = client.send("SET innodb_lock_wait_timeout = 2; UPDATE t SET n = RELEASE_LOCK('a')");
+  await sessions.cluster.advance(3_000);
+  await writer.run("COMMIT");
+  deepStrictEqual(await sessions.cluster.finish(sent), 1205);
+
+  sessions.faults.write = async (request) => {
+    await sessions.cluster.node(1).write(request);
+    throw new NodeError("commit_unknown", "The leader changed");
+  };
+  await client.query("UPDATE t SET n = IF(n, n + 1, RELEASE_LOCK('a') + GET_LOCK('a', 0))");
+  await writer.expect("SELECT n FROM t", "11");
 });

@@ -33,6 +33,7 @@ Deno.test("a lock function runs even if SQLite does not need its result", () =>
     "SELECT IF(5 BETWEEN 7 AND $, 1, 2)",
     "SELECT n FROM t WHERE IF(1, $ AND 0, 0)",
     "SELECT n FROM t WHERE ($ OR TRUE) IS NULL",
+    "SELECT n FROM t WHERE ($ AND (FALSE)) IS NULL",
     "SELECT $ OR 1",
     "SELECT $ AND 0 FROM t",
   ]));

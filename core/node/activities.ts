@@ -81,19 +81,23 @@ export class Activities {
   }
 
   /** Collects the database's statements from every node that could be running any. */
-  async everywhere(database: string): Promise<ActivityReport> {
+  async everywhere(database: string, waiterId?: string): Promise<ActivityReport> {
     const { nodeId, remote, tickMs } = this.#deps;
     const unreachable: NodeId[] = [];
-    const found = await Promise.all(
-      this.#members().map((id) =>
-        id === nodeId
-          ? this.here(database)
-          : remote.to(id, "activity", { database }, ASK_TICKS_MAX * tickMs).catch(() => {
-            unreachable.push(id);
-            return null;
-          })
-      ),
-    );
+    const early = Promise.withResolvers<readonly (readonly Activity[])[]>();
+    const responses = this.#members().map(async (member) => {
+      const listed = member === nodeId
+        ? this.here(database)
+        : await remote.to(member, "activity", { database }, ASK_TICKS_MAX * tickMs).catch(() => {
+          unreachable.push(member);
+          return null;
+        });
+      if (listed?.some(({ id, state }) => id === waiterId && state === "waits_for_writer")) {
+        early.resolve([listed]);
+      }
+      return listed;
+    });
+    const found = await Promise.race([early.promise, Promise.all(responses)]);
     if (unreachable.length === 0 && found.every((each) => each === null)) {
       throw new NodeError("database_not_found", `There is no database ${database}`);
     }

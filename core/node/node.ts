@@ -571,8 +571,8 @@ export class Node implements NodeService {
     return this.member.reports.mysqlTexts.add(database, sql, textOf);
   }
 
-  activity(database: string): Promise<ActivityReport> {
-    return this.member.activities.everywhere(database);
+  activity(database: string, waiterId?: string): Promise<ActivityReport> {
+    return this.member.activities.everywhere(database, waiterId);
   }
 
   cancel(database: string, id: string): Promise<CancelOutcome> {

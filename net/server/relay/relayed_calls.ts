@@ -63,8 +63,8 @@ export function relayingNode(deps: RelayedCallsDeps, client: Pick<Principal, "cr
         () => node.createDatabase(database, mustBeNew, timeoutMs, key),
         (to) => calls.send(to, "create", { database, mustBeNew }, timeoutMs),
       ),
-    activity: async (database) =>
-      await calls.run(database, () => node.activity(database), async (to) => {
+    activity: async (database, waiterId) =>
+      await calls.run(database, () => node.activity(database, waiterId), async (to) => {
         const report = await calls.send(to, "activity", { database });
         const activities = report.activities.map(({ id, waitsFor, ...rest }) => (
           { ...rest, id: fromOwnerId(to, id), waitsFor: waitsFor && fromOwnerId(to, waitsFor) }

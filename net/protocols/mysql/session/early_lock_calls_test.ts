@@ -226,3 +226,17 @@ Deno.test("a write with lock calls is not repeated after an unknown outcome or a
   await client.query("UPDATE t SET n = IF(n, n + 1, RELEASE_LOCK('a') + GET_LOCK('a', 0))");
   await writer.expect("SELECT n FROM t", "11");
 });
+
+Deno.test("a node that hangs does not delay the release of a blocked write", async () => {
+  await using sessions = await MysqlSessions.start(3);
+  const waiter = sessions.connect();
+  const client = sessions.connect(2);
+  await client.run("DO GET_LOCK('a', 0)");
+  await waiter.run("BEGIN", "UPDATE t SET n = 20");
+  for (const id of [1, 2]) sessions.cluster.network.link(id, 3).delayMs = 5_000;
+  const sent = client.send("UPDATE t SET n = n + 1 WHERE id = 1 AND RELEASE_LOCK('a')");
+  await sessions.cluster.advance(500);
+  await waiter.expect("SELECT IS_FREE_LOCK('a')", "1");
+  await waiter.run("COMMIT");
+  deepStrictEqual(await sessions.cluster.finish(sent), "ok");
+});

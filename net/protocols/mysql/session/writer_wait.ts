@@ -61,7 +61,7 @@ export function whenBlocked(
 ): () => void {
   let isOver = false;
   const look = async (): Promise<void> => {
-    const isBlocked = await node.activity(database).then(
+    const isBlocked = await node.activity(database, activityId).then(
       ({ activities }) =>
         activities.some(({ id, state }) => id === activityId && state === "waits_for_writer"),
       // The statement itself reports an unreachable cluster.

@@ -13,6 +13,7 @@ import { WireClient } from "./wire_client.ts";
 /** The ID that dqlite gives to a bootstrap node. */
 const BOOTSTRAP_ID = "3297041220608546238";
 const BENCHMARK_SECONDS = 2;
+const LONG_BENCHMARK_SECONDS = 10;
 
 interface Ended {
   readonly code: number;
@@ -240,7 +241,7 @@ Deno.test({
     let quiet = await benchmark(`${cluster.directory}/quiet`);
     // The number of calls depends on the machine, so a busy machine gets a longer run.
     if (quiet.calls < workers * 20) {
-      seconds *= 5;
+      seconds = LONG_BENCHMARK_SECONDS;
       quiet = await benchmark(`${cluster.directory}/longer`);
     }
     ok(quiet.calls >= workers, JSON.stringify(quiet));
@@ -248,6 +249,8 @@ Deno.test({
     ok(quiet.failures <= workers * 2, `no call fails in a healthy cluster: ${JSON.stringify(quiet)}`);
 
     const before = Number((await lastRowid(cluster)).out);
+    // The leader may die after the first call, so the run must outlast an election and the driver's backoff.
+    seconds = LONG_BENCHMARK_SECONDS;
     const disturbed = benchmark(`${cluster.directory}/disturbed`);
     await eventually("it writes again", async () => Number((await lastRowid(cluster)).out) > before);
     await (await cluster.leader()).kill();

@@ -92,9 +92,7 @@ export class Activities {
           unreachable.push(member);
           return null;
         });
-      if (listed?.some(({ id, state }) => id === waiterId && state === "waits_for_writer")) {
-        early.resolve([listed]);
-      }
+      if (listed?.some(({ id }) => id === waiterId)) early.resolve([listed]);
       return listed;
     });
     const found = await Promise.race([early.promise, Promise.all(responses)]);

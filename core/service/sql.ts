@@ -58,7 +58,7 @@ export interface Sql {
    * Lists the running and waiting statements on all nodes. A statement may be waiting for an executor, the
    * write lock or a majority. The list omits inline queries, backups, and statements that are waiting for a
    * leader.
-   * @param waiterId if a node lists this statement as waiting for the write lock, the report may omit the other nodes
+   * @param waiterId if a node lists this statement, the report may omit the other nodes
    */
   activity(database: string, waiterId?: string): Promise<ActivityReport>;
   /** Returns the statistics of the database's finished statements on all nodes. */

@@ -122,7 +122,7 @@ export class SessionLocks {
     const waits = remaining.some(isTake);
     if (!(releases || waits) || calls.some(({ values }) => values === undefined)) return await run();
     let made: Promise<void> | undefined;
-    const stopWatching = whenBlocked(context.wait, () => {
+    const stopWatching = whenBlocked(context.wait, context.takes !== "nothing", () => {
       this.#keepsEarly ||= releases;
       // The run may still commit, so a call reports its failure only if it is reached and fails again.
       made = this.#callAll(remaining, context).catch(() => {});

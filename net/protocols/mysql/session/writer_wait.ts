@@ -1,5 +1,6 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { MysqlFailure } from "../failure.ts";
@@ -54,21 +55,20 @@ export async function withinWait<Response>(
   }
 }
 
-/** Calls `action` once if a statement is kept waiting for the write lock. Returns a function that ends the watch. */
-export function whenBlocked(
-  { node, clock, database, activityId }: WriterWait,
-  action: () => void,
-): () => void {
+/**
+ * Calls `action` once if a statement is kept waiting for the write lock. Returns a function that ends the watch.
+ * @param assumesBlocked the result of a check that is late or inconclusive
+ */
+export function whenBlocked(wait: WriterWait, assumesBlocked: boolean, action: () => void): () => void {
+  const { clock } = wait;
   let isOver = false;
   const look = async (): Promise<void> => {
-    const isBlocked = await node.activity(database, activityId).then(
-      ({ activities }) =>
-        activities.some(({ id, state }) => id === activityId && state === "waits_for_writer"),
-      // The statement itself reports an unreachable cluster.
-      () => false,
-    );
+    const late = Promise.withResolvers<undefined>();
+    if (assumesBlocked) stop = clock.after(BLOCKED_MS, () => late.resolve(undefined));
+    const isBlocked = await Promise.race([waitsForWriter(wait), late.promise]);
+    stop();
     if (isOver) return;
-    if (isBlocked) action();
+    if (isBlocked ?? assumesBlocked) action();
     else stop = clock.after(BLOCKED_MS, look);
   };
   let stop = clock.after(BLOCKED_MS, look);
@@ -76,6 +76,15 @@ export function whenBlocked(
     isOver = true;
     stop();
   };
+}
+
+/** Returns undefined if the activity report fails, or may have been truncated before the statement. */
+async function waitsForWriter({ node, database, activityId }: WriterWait): Promise<boolean | undefined> {
+  const report = await node.activity(database, activityId).catch(() => undefined);
+  if (report === undefined) return undefined;
+  const { activities } = report;
+  if (activities.some(({ id, state }) => id === activityId && state === "waits_for_writer")) return true;
+  return activities.length < LIMITS.activitiesMax ? false : undefined;
 }
 
 /** Returns MySQL's error for NOWAIT in place of a timeout, and any other error unchanged. */

@@ -9,6 +9,7 @@ import {
   type OwnerMessage,
   RELAY_PROTOCOL,
   type RelayMessage,
+  type RelayMethods,
 } from "../../net/server/relay/relay_protocol.ts";
 import { RelaySocket } from "../../net/server/relay/relay_socket.ts";
 import { ManualClock } from "../support/manual_clock.ts";
@@ -55,7 +56,7 @@ const MESSAGES: readonly (RelayMessage | OwnerMessage)[] = [
 ];
 
 const ACCOUNT = ["app@%", "00ff", "client", "[]", "note", 1_700_000_000_000, null] as const;
-const CLUSTER_MESSAGES: typeof MESSAGES = [
+const ADDED_MESSAGES: typeof MESSAGES = [
   { method: "has", request: { database }, timeoutMs },
   { method: "index", request: {}, timeoutMs },
   { method: "list", request: { after: "" }, timeoutMs },
@@ -69,12 +70,14 @@ const CLUSTER_MESSAGES: typeof MESSAGES = [
       next: null,
     } satisfies NamePage,
   ],
+  { method: "activity", request: { database, waiterId: "mysql-7.a" }, timeoutMs },
+  ["result", { release: "0.5", defersLockCalls: true } satisfies RelayMethods["settings"]["response"]],
 ];
 
 Deno.test("the relay's frames keep their format", async () => {
   equal(RELAY_PROTOCOL, "walraft-relay/1");
   await compare("v10/relay_frames.hex", MESSAGES);
-  await compare("v12/relay_frames.hex", CLUSTER_MESSAGES);
+  await compare("v12/relay_frames.hex", ADDED_MESSAGES);
 });
 
 async function compare(file: string, messages: typeof MESSAGES): Promise<void> {

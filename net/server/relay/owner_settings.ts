@@ -3,13 +3,12 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { databaseMoved } from "../../../core/base/failures/move_errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
-import type { CompatibilityChange } from "../../common/compatibility_table.ts";
-import type { RemoteCompatibility } from "../sessions/compatibility.ts";
+import type { OwnerCompatibility, RemoteCompatibility } from "../sessions/compatibility.ts";
 import type { RelayedCallsDeps } from "./relayed_calls.ts";
 
 interface Known {
   /** Undefined if no other cluster has the database. */
-  settings?: CompatibilityChange | undefined;
+  settings?: OwnerCompatibility | undefined;
   untilMs: Milliseconds;
   reading?: Promise<void> | undefined;
 }
@@ -27,7 +26,7 @@ export class OwnerSettings implements RemoteCompatibility {
     this.#deps = deps;
   }
 
-  get(database: string): CompatibilityChange | undefined {
+  get(database: string): OwnerCompatibility | undefined {
     return this.#known.get(database)?.settings;
   }
 

@@ -14,8 +14,8 @@ import type {
   WriteResponse,
 } from "../../../core/service/sql.ts";
 import type { SpooledResult } from "../../../core/sql/values.ts";
-import type { CompatibilityChange } from "../../common/compatibility_table.ts";
 import type { Credential } from "../../common/principal.ts";
+import type { OwnerCompatibility } from "../sessions/compatibility.ts";
 
 export const RELAY_PATH = "/v1/fleet/relay";
 /** The value of the `upgrade` header. A request field that an older owner must not ignore needs a new version. */
@@ -46,12 +46,12 @@ export interface RelayMethods {
   transaction: Method<TransactionCall, TransactionResponse>;
   describe: Method<OfDatabase, DatabaseDescription>;
   create: Method<OfDatabase & { readonly mustBeNew: boolean }, { index: LogIndex; created: boolean }>;
-  activity: Method<OfDatabase, ActivityReport>;
+  activity: Method<OfDatabase & { readonly waiterId?: string | undefined }, ActivityReport>;
   cancel: Method<OfDatabase & { readonly id: string }, CancelOutcome>;
   read_spooled: Method<{ readonly result: SpooledResult; readonly part: number }, Uint8Array>;
   close_spooled: Method<{ readonly result: SpooledResult }, null>;
   /** Returns the compatibility settings that apply to the database. */
-  settings: Method<OfDatabase, CompatibilityChange>;
+  settings: Method<OfDatabase, OwnerCompatibility>;
 
   // Release 0.8 lacks the following calls, which concern a whole cluster.
   /** Returns whether the cluster serves the database. It never needs the fleet's store. */

@@ -65,7 +65,10 @@ export function relayingNode(deps: RelayedCallsDeps, client: Pick<Principal, "cr
       ),
     activity: async (database, waiterId) =>
       await calls.run(database, () => node.activity(database, waiterId), async (to) => {
-        const report = await calls.send(to, "activity", { database });
+        const report = await calls.send(to, "activity", {
+          database,
+          waiterId: waiterId && toOwnerId(to, waiterId),
+        });
         const activities = report.activities.map(({ id, waitsFor, ...rest }) => (
           { ...rest, id: fromOwnerId(to, id), waitsFor: waitsFor && fromOwnerId(to, waitsFor) }
         ));

@@ -162,9 +162,10 @@ export class ServedLink implements Drainable {
       return Promise.resolve(null);
     }
     if (method !== "settings") return undefined;
-    return node.locate(request.database, timeoutMs).then((location) => {
+    return node.locate(request.database, timeoutMs).then(async (location) => {
       if (location.state === "away") throw databaseMoved(request.database, location.cluster);
-      return compatibility.ownSettings(request.database);
+      const settings = await compatibility.ownSettings(request.database);
+      return { ...settings, defersLockCalls: node.supports("exact_lock_names") };
     });
   }
 
@@ -195,7 +196,7 @@ export class ServedLink implements Drainable {
       case "create":
         return await node.createDatabase(request.database, request.mustBeNew, timeoutMs);
       case "activity":
-        return await node.activity(request.database);
+        return await node.activity(request.database, request.waiterId);
       case "cancel":
         return await node.cancel(request.database, request.id);
       case "list":

@@ -57,10 +57,15 @@ export async function keepRelease(
   await node.write({ database: SETTINGS_DATABASE, kind: "batch", statements, timeoutMs, ...AS_ROWS });
 }
 
+export type OwnerCompatibility = CompatibilityChange & {
+  /** Whether the owner's concurrent transactions survive a deferred MySQL lock call. Release 0.8 omits it. */
+  readonly defersLockCalls?: boolean;
+};
+
 /** The settings of databases that another cluster of the fleet has. */
 export interface RemoteCompatibility {
   /** Returns undefined if this cluster's own settings apply. */
-  get(database: string): CompatibilityChange | undefined;
+  get(database: string): OwnerCompatibility | undefined;
   refresh(database: string): MaybePromise<void>;
 }
 

@@ -173,6 +173,7 @@ export class ClientSession {
   #lockContext(statement: ClientStatement, parts: readonly SqliteStatement[], call: Invocation): LockContext {
     const { commitsEachStatement, mayHoldLock, session, warnings } = this.transactions;
     const takes = this.#takenByRun(statement, parts);
+    const { database = this.facts.database } = statement;
     const mayBeConcurrent = session.transaction.isConcurrent ||
       (!commitsEachStatement && takes !== "nothing");
     return {
@@ -183,10 +184,16 @@ export class ClientSession {
         ? undefined
         : () => probeLockCalls(this.runner, statement, parts, call),
       takes,
-      wait: this.transactions.waitIn(statement.database ?? this.facts.database),
-      mayDefer: !mayBeConcurrent || this.#deps.node.supports("exact_lock_names"),
+      wait: this.transactions.waitIn(database),
+      mayDefer: !mayBeConcurrent || this.#defersLockCalls(database),
       warnings,
     };
+  }
+
+  #defersLockCalls(database: string): boolean {
+    const { node, compatibility } = this.#deps;
+    const owner = compatibility.remote?.get(database);
+    return owner === undefined ? node.supports("exact_lock_names") : owner.defersLockCalls === true;
   }
 
   #takenByRun({ kind, command, readsRows }: ClientStatement, parts: readonly SqliteStatement[]): RunTakes {

@@ -1,0 +1,37 @@
+import { equal } from "node:assert/strict";
+import { RelayFleet } from "../../../tests/support/relay_fleet.ts";
+
+/** Returns a fleet in which cluster `b` has the database `shop`. */
+async function start(ownerSize: number) {
+  const fixture = await RelayFleet.start({ a: 1, b: ownerSize });
+  const owner = await fixture.mysql("b");
+  await owner.run("CREATE DATABASE shop", "CREATE TABLE shop.t (n INT)", "INSERT INTO shop.t VALUES (1)");
+  return fixture;
+}
+
+Deno.test("a node that hangs in the owner does not delay the release of a blocked write", async () => {
+  await using fixture = await start(3);
+  const { fleet } = fixture;
+  const waiter = await fixture.mysql("a");
+  const client = await fixture.mysql("a");
+  await client.run("USE shop", "DO GET_LOCK('a', 0)");
+  await waiter.run("USE shop", "BEGIN", "UPDATE t SET n = 20");
+  for (const id of [1, 2]) fleet.cluster("b").network.link(id, 3).delayMs = 5_000;
+  const sent = client.send("UPDATE t SET n = n + 1 WHERE n AND RELEASE_LOCK('a')");
+  await fleet.advance(400);
+  await waiter.expect("SELECT IS_FREE_LOCK('a')", "1");
+  await waiter.run("COMMIT");
+  equal(await fleet.finish(sent), "ok");
+});
+
+Deno.test("a relayed transaction makes its lock calls first only while the owner has a node of release 0.8", async () => {
+  await using fixture = await start(1);
+  const owner = fixture.fleet.cluster("b").node(1);
+  for (const isOlder of [true, false]) {
+    owner.supports = (feature) => !isOlder || feature !== "exact_lock_names";
+    await fixture.fleet.advance(1_100);
+    const client = await fixture.mysql("a");
+    await client.run("USE shop", "BEGIN", "UPDATE t SET n = IF(n, 2, GET_LOCK('a', 0))", "COMMIT");
+    await client.expect("SELECT RELEASE_ALL_LOCKS()", isOlder ? "1" : "0");
+  }
+});

@@ -7,9 +7,14 @@ const STARTS_TABLES = /^(?:FROM|WITH|UPDATE)$/;
 const STARTS_FILTER = /^(?:WHERE|HAVING)$/;
 const STARTS_VALUES = /^(?:SELECT|SET|ORDER|LIMIT|UNION)$/;
 const ENDS_EXPRESSION = /^(?:,|THEN)$/;
+const ENDS_TERM = /^(?:AND|&&|OR|\|\||WHEN|ELSE|GROUP|FOR|LOCK|ON)$/;
 const OR = /^(?:OR|\|\|)$/;
 const LOGICAL_OPERATOR = /^(?:AND|&&|OR|\|\|)$/;
-const CONSTANT_WORD = /^(?:AND|OR|NOT|IS|NULL|TRUE|FALSE)$/;
+const CONSTANT_WORD = /^(?:AND|OR|NOT|IS|NULL|TRUE|FALSE|CASE|WHEN|THEN|ELSE|END|SELECT)$/;
+/** MySQL may evaluate the constant arguments of any other function while it prepares a statement. */
+const LAZY_FUNCTION =
+  /^(?:IF|IIF|IFNULL|ISNULL|COALESCE|FIELD|ELT|ABS|CAST|CONCAT|COUNT|SUM|MIN|MAX|GET_LOCK|RELEASE_LOCK)$/;
+const LAZY_KEYWORD = /^(?:AND|OR|XOR|NOT|WHEN|ELSE|EXISTS|DO|VALUES?|ALL|DISTINCT|BY)$/;
 
 /**
  * Whether SQLite could leave out a lock call that MySQL makes. MySQL evaluates derived tables, IN lists and the constant
@@ -18,15 +23,48 @@ const CONSTANT_WORD = /^(?:AND|OR|NOT|IS|NULL|TRUE|FALSE)$/;
 export function mayDropLockCall(tokens: readonly Token[], outer: Clause = "values"): boolean {
   if (!changesLocks(tokens)) return false;
   if (outer === "filter" && tokens.some(({ word }) => word === "SELECT")) return true;
-  return partsOf(tokens, outer).some(([clause, part]) => changesLocks(part) && mayDropIn(clause, part));
+  return partsOf(groupCases(tokens), outer).some(([clause, part]) =>
+    changesLocks(part) && mayDropIn(clause, part)
+  );
 }
 
 function mayDropIn(clause: Clause, tokens: readonly Token[]): boolean {
   if (clause === "tables" || (clause === "filter" && maySkipTerm(tokens))) return true;
+  if (termsOf(tokens).some((term) => isPlanned(clause, term))) return true;
   return tokens.some(({ word, inner }, at) =>
-    word === "BETWEEN" ||
-    (tokens[at - 1]?.word === "IN" ? changesLocks(inner) : mayDropLockCall(inner, clause))
+    word === "BETWEEN" || filtersByLock(inner) ||
+    (evaluatesEarly(tokens[at - 1]) ? changesLocks(inner) : mayDropLockCall(inner, clause))
   );
+}
+
+/** @param caller the token before a pair of parentheses */
+function evaluatesEarly(caller: Token | undefined): boolean {
+  return caller?.kind === "word" && !LAZY_FUNCTION.test(caller.word) && !LAZY_KEYWORD.test(caller.word);
+}
+
+/** Whether MySQL may make a call while it simplifies a term: a test for NULL, or a comparison or negation in a filter. */
+function isPlanned(clause: Clause, term: readonly Token[]): boolean {
+  const hasWord = (wanted: string): boolean => term.some(({ word }) => word === wanted);
+  const testsNull = hasWord("ISNULL") || (hasWord("IS") && hasWord("NULL"));
+  const filtersRows = clause === "filter" && !isConstant(term);
+  return term.some(({ kind, inner }, at) => {
+    const caller = term[at - 1]?.word ?? "";
+    if (kind !== "group" || !(CHANGES_LOCKS.test(caller) || changesLocks(inner))) return false;
+    return isConstant(inner) ? testsNull || filtersRows : filtersRows && caller === "NOT";
+  });
+}
+
+function filtersByLock(subquery: readonly Token[]): boolean {
+  return partsOf(subquery, "values").some(([clause, part]) => clause === "filter" && changesLocks(part));
+}
+
+function termsOf(tokens: readonly Token[]): readonly (readonly Token[])[] {
+  const terms: Token[][] = [[]];
+  for (const token of tokens) {
+    if (ENDS_TERM.test(token.word)) terms.push([]);
+    else terms.at(-1)!.push(token);
+  }
+  return terms;
 }
 
 /** Whether a row or a literal can decide a condition before SQLite evaluates its constant terms. */
@@ -38,6 +76,22 @@ function maySkipTerm(tokens: readonly Token[]): boolean {
 function isLiteral(token: Token | undefined): boolean {
   if (token?.inner.length === 1) return isLiteral(token.inner[0]);
   return token?.kind === "number" || token?.word === "TRUE" || token?.word === "FALSE";
+}
+
+/** Turns each CASE expression into a group, so that it is one operand. */
+function groupCases(tokens: readonly Token[]): readonly Token[] {
+  const levels: Token[][] = [[]];
+  for (const token of tokens) {
+    if (token.word === "CASE") {
+      levels.push([]);
+    } else if (token.word === "END" && levels.length > 1) {
+      const inner = levels.pop()!;
+      levels.at(-1)!.push({ ...token, kind: "group", word: "", inner });
+    } else {
+      levels.at(-1)!.push(token);
+    }
+  }
+  return levels.flat();
 }
 
 /** Splits tokens into expressions and table references, each with its clause. */

@@ -38,6 +38,21 @@ Deno.test("a lock function runs even if SQLite does not need its result", () =>
     "SELECT $ AND 0 FROM t",
   ]));
 
+Deno.test("a lock function runs without rows where MySQL evaluates it while planning", () =>
+  expectCalls(1, [
+    "SELECT $ IS NULL FROM e",
+    "SELECT IF(m, ($ = 1) IS NOT NULL, 0) FROM e",
+    "SELECT ISNULL((SELECT $)) FROM e",
+    "SELECT CASE WHEN 1 THEN $ END IS NULL FROM e",
+    "SELECT LEFT(m, $) FROM e",
+    "SELECT SHA2(m, $) FROM e",
+    "SELECT n FROM t WHERE n OR CASE WHEN 1 THEN CASE WHEN 1 THEN $ END END",
+    "SELECT EXISTS (SELECT 1 FROM t WHERE $) FROM e",
+    "SELECT m FROM e WHERE m LIKE $",
+    "SELECT n FROM t WHERE id = 9 AND ($ = id) = n",
+    "SELECT n FROM t WHERE id = 9 AND NOT (n AND $)",
+  ]));
+
 Deno.test("subqueries and joins elsewhere in a statement do not make it run a skipped lock function", () =>
   expectCalls(0, [
     "SELECT IF(n, 1, $) FROM (SELECT n, IS_FREE_LOCK('a') FROM t) d WHERE n = 1 OR n IN (10)",
@@ -49,6 +64,13 @@ Deno.test("subqueries and joins elsewhere in a statement do not make it run a sk
     "SELECT n FROM t WHERE IF(n = 1 OR n BETWEEN 2 AND 10, 1, $)",
     "SELECT CASE WHEN n BETWEEN 1 AND 2 THEN $ END FROM t",
     "SELECT (SELECT n OR $ FROM t)",
+    "SELECT n FROM t WHERE IF(n, 1, $) = id",
+    "SELECT n FROM t WHERE NOT IF(n, 1, $)",
+    "SELECT n FROM t WHERE CASE WHEN n = 1 THEN $ ELSE n END",
+    "SELECT n FROM t WHERE IF(1, 1, $) GROUP BY n",
+    "SELECT IF(n, 1, $) IS NULL FROM t",
+    "SELECT m + $ AS end FROM e",
+    "SELECT $ IS TRUE FROM e",
     "UPDATE t SET n = IF(n, n, $)",
     "INSERT INTO t (n) SELECT m FROM e ON DUPLICATE KEY UPDATE n = $",
     "EXPLAIN SELECT n FROM t, (SELECT $) d",

@@ -50,7 +50,7 @@ function isPlanned(clause: Clause, term: readonly Token[]): boolean {
   return term.some(({ kind, inner }, at) => {
     const caller = term[at - 1]?.word ?? "";
     if (kind !== "group" || !(CHANGES_LOCKS.test(caller) || changesLocks(inner))) return false;
-    return isConstant(inner) ? testsNull || filtersRows : filtersRows && caller === "NOT";
+    return isConstant(inner) ? testsNull || filtersRows : filtersRows && (testsNull || caller === "NOT");
   });
 }
 

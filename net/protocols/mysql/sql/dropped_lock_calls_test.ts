@@ -49,6 +49,7 @@ Deno.test("a lock function runs without rows where MySQL evaluates it while plan
     "SELECT n FROM t WHERE n OR CASE WHEN 1 THEN CASE WHEN 1 THEN $ END END",
     "SELECT EXISTS (SELECT 1 FROM t WHERE $) FROM e",
     "SELECT m FROM e WHERE m LIKE $",
+    "DELETE FROM e WHERE (($ AND m = 9) IS NOT NULL) AND m = 9",
     "SELECT n FROM t WHERE id = 9 AND ($ = id) = n",
     "SELECT n FROM t WHERE id = 9 AND NOT (n AND $)",
   ]));
@@ -64,6 +65,7 @@ Deno.test("subqueries and joins elsewhere in a statement do not make it run a sk
     "SELECT n FROM t WHERE IF(n = 1 OR n BETWEEN 2 AND 10, 1, $)",
     "SELECT CASE WHEN n BETWEEN 1 AND 2 THEN $ END FROM t",
     "SELECT (SELECT n OR $ FROM t)",
+    "SELECT (SELECT $ FROM t WHERE id = 9)",
     "SELECT n FROM t WHERE IF(n, 1, $) = id",
     "SELECT n FROM t WHERE NOT IF(n, 1, $)",
     "SELECT n FROM t WHERE CASE WHEN n = 1 THEN $ ELSE n END",

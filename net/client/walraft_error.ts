@@ -94,6 +94,12 @@ export function amended(error: WalraftError, fields: Partial<WalraftErrorFields>
   return new WalraftError({ ...error, message: error.message, cause: error.cause, ...fields });
 }
 
+/** Returns a copy of the error with a different message. */
+export function withMessage(error: WalraftError, message: string): WalraftError {
+  const { code, retry, mayHaveCommitted, status, details } = error;
+  return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });
+}
+
 function toRetry(value: unknown): Retry {
   return value === "safe" || value === "with_key" ? value : "never";
 }

@@ -1,4 +1,4 @@
-import type { FileSource } from "../../net/client/tabular/tabular_types.ts";
+import type { FileSource } from "../../net/tabular/tabular_types.ts";
 
 /** Returns an in-memory file that is read in chunks of `chunkBytes`. */
 export function memoryFile(

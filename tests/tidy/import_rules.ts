@@ -47,10 +47,11 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
     "net/common/ core/sql/procedures/built_in/ core/sql/rebuilds/evidence/ type:core/sql/values.ts",
   "net/client/native/":
     "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/everyday/ core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
-  "net/console/": "net/common/ net/client/",
+  "net/tabular/": "net/common/ net/client/",
+  "net/console/": "net/common/ net/client/ net/tabular/",
   "net/options/": "net/common/ net/server/*.ts",
   "net/cli/":
-    "core/ net/common/ net/options/ net/client/ net/mount/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts deno.json package.json",
+    "core/ net/common/ net/options/ net/client/ net/tabular/ net/mount/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts deno.json package.json",
   "net/cli/setup/": "core/ net/cli/ net/common/ net/options/ net/server/*.ts net/node/",
   "net/embedded/": "net/client/ net/server/ net/node/start_node.ts net/options/",
   "main.ts": "core/host/ net/",
@@ -85,6 +86,7 @@ const PACKAGES: Readonly<Record<string, RegExp | undefined>> = {
   "net/client/": /^$/,
   "net/client/orm/": /^(kysely|drizzle-orm)/,
   "net/client/orm/drizzle_history.ts": /^(node:fs$|drizzle-orm)/,
+  "net/tabular/": /^$/,
   "net/console/": /^(preact|uplot|@codemirror|@lezer)/,
 };
 

@@ -1,4 +1,4 @@
-import type { ReadOptions } from "../../client/tabular/tabular_types.ts";
+import type { ReadOptions } from "../../tabular/tabular_types.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { READ_OPTIONS, toReadOptions } from "../tables/table_options.ts";

@@ -1,6 +1,6 @@
 import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import type { Client, SqlStatement } from "../../client/mod.ts";
-import { importIntoNew, type ImportResult } from "../../client/tabular/import_rows.ts";
+import { importIntoNew, type ImportResult } from "../../tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";

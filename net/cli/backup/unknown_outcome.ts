@@ -1,5 +1,5 @@
 import { isWalraftError } from "../../client/mod.ts";
-import { withMessage } from "../../client/tabular/rejected_row.ts";
+import { withMessage } from "../../client/walraft_error.ts";
 import { shellQuote } from "./shell_word.ts";
 
 /**

@@ -1,9 +1,9 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import type { SqlStatement } from "../../client/mod.ts";
-import { importIntoNew } from "../../client/tabular/import_rows.ts";
-import { inspectFile } from "../../client/tabular/inspect_file.ts";
-import type { ReadOptions } from "../../client/tabular/tabular_types.ts";
+import { importIntoNew } from "../../tabular/import_rows.ts";
+import { inspectFile } from "../../tabular/inspect_file.ts";
+import type { ReadOptions } from "../../tabular/tabular_types.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { PrivateDatabase } from "./private_database.ts";
 import { CommittedEarly } from "./private_transactions.ts";

@@ -1,5 +1,5 @@
 /** Implements sqlite3's `.import` with the readers from `walraft load`. */
-import { readTable } from "../../client/tabular/target_table.ts";
+import { readTable } from "../../tabular/target_table.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { openSource } from "../backup/source.ts";
 import { OptionReader } from "../../options/option_reader.ts";

@@ -1,6 +1,6 @@
 /** Formats query results in the selected output mode. */
 import type { SqlValue } from "../../client/mod.ts";
-import { rowWriter } from "../../client/tabular/row_writer.ts";
+import { rowWriter } from "../../tabular/row_writer.ts";
 import { formatReal, formatValue, quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
 import {
   alignCells,

@@ -16,7 +16,7 @@ import {
   type ScriptStatement,
   toScriptStatement,
 } from "../../client/scripts/script_statement.ts";
-import { withMessage } from "../../client/tabular/rejected_row.ts";
+import { withMessage } from "../../client/walraft_error.ts";
 import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
 import { REQUEST } from "../connection/client_command.ts";
 import { isVacuum } from "../scripts/skipped_statements.ts";

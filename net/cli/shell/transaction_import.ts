@@ -1,6 +1,6 @@
 import { DEFER_FOREIGN_KEYS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { isWalraftError, type QueryOptions, type SqlParameters } from "../../client/mod.ts";
-import type { ImportDatabase } from "../../client/tabular/import_rows.ts";
+import type { ImportDatabase } from "../../tabular/import_rows.ts";
 import { Transaction } from "../../client/transactions/transaction.ts";
 import type { SqlText } from "../../client/values/call_arguments.ts";
 import type { SendOptions } from "../../client/scripts/script_requests.ts";

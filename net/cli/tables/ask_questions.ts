@@ -1,5 +1,5 @@
 /** Resolves ambiguities in a file by prompting on a terminal. Without a terminal, the load fails. */
-import { type Question, type ReadOptions, toResponse } from "../../client/tabular/tabular_types.ts";
+import { type Question, type ReadOptions, toResponse } from "../../tabular/tabular_types.ts";
 import type { CommandContext } from "../command.ts";
 import { visible } from "../../common/table_format.ts";
 import { optionFor } from "./table_options.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CapturedOutput } from "../../../tests/support/captured_context.ts";
-import type { Question } from "../../client/tabular/tabular_types.ts";
+import type { Question } from "../../tabular/tabular_types.ts";
 import { askQuestions } from "./ask_questions.ts";
 
 const QUESTIONS: readonly Question[] = [

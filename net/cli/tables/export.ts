@@ -1,4 +1,4 @@
-import type { ExportFormat } from "../../client/tabular/row_writer.ts";
+import type { ExportFormat } from "../../tabular/row_writer.ts";
 import { readState, replaceOption, STATE, type StateOptions } from "../backup/file_options.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";

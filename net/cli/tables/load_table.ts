@@ -4,12 +4,12 @@ import {
   type ImportOptions,
   type ImportResult,
   importRows,
-} from "../../client/tabular/import_rows.ts";
-import { encodingOf } from "../../client/tabular/file_text.ts";
-import { inspectFile, type RowObserver } from "../../client/tabular/inspect_file.ts";
-import { storedForm } from "../../client/tabular/row_encoder.ts";
-import { readTable } from "../../client/tabular/target_table.ts";
-import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
+} from "../../tabular/import_rows.ts";
+import { encodingOf } from "../../tabular/file_text.ts";
+import { inspectFile, type RowObserver } from "../../tabular/inspect_file.ts";
+import { storedForm } from "../../tabular/row_encoder.ts";
+import { readTable } from "../../tabular/target_table.ts";
+import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { openStream, readChunks } from "../backup/file_stream.ts";
 import { type Source, spool } from "../backup/source.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { latin1, memoryFile, utf16 } from "../../../tests/support/memory_file.ts";
-import { inspectFile } from "../../client/tabular/inspect_file.ts";
+import { inspectFile } from "../../tabular/inspect_file.ts";
 import { encodingAdvice, headerAdvice, isTableFile } from "./load_table.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

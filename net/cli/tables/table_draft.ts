@@ -5,11 +5,11 @@
  * A draft never affects the inspection and reports no errors. After any failure it is discarded, and the second
  * pass either succeeds or fails with its own message.
  */
-import type { RowObserver } from "../../client/tabular/inspect_file.ts";
-import { isUneven, type RowChunk } from "../../client/tabular/read_rows.ts";
-import { type BoundValue, columnDefinition, RowEncoder } from "../../client/tabular/row_encoder.ts";
-import { newStagingName } from "../../client/tabular/staging_tables.ts";
-import type { Inspection } from "../../client/tabular/tabular_types.ts";
+import type { RowObserver } from "../../tabular/inspect_file.ts";
+import { isUneven, type RowChunk } from "../../tabular/read_rows.ts";
+import { type BoundValue, columnDefinition, RowEncoder } from "../../tabular/row_encoder.ts";
+import { newStagingName } from "../../tabular/staging_tables.ts";
+import type { Inspection } from "../../tabular/tabular_types.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 

@@ -5,9 +5,9 @@ import { latin1, memoryFile } from "../../../tests/support/memory_file.ts";
 import { sized } from "../../../tests/support/rotation.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import type { SqlStatement } from "../../client/mod.ts";
-import { importIntoNew } from "../../client/tabular/import_rows.ts";
-import { inspectFile } from "../../client/tabular/inspect_file.ts";
-import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
+import { importIntoNew } from "../../tabular/import_rows.ts";
+import { inspectFile } from "../../tabular/inspect_file.ts";
+import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
 import { PrivateDatabase } from "../scripts/private_database.ts";
 import { TableDraft } from "./table_draft.ts";
 

@@ -1,5 +1,5 @@
 /** The options for reading CSV and JSON files, shared by `walraft load` and the shell's `.import`. */
-import type { ColumnType, ReadOptions } from "../../client/tabular/tabular_types.ts";
+import type { ColumnType, ReadOptions } from "../../tabular/tabular_types.ts";
 import { shellQuote } from "../backup/shell_word.ts";
 import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
 import { UsageError } from "../../common/usage_error.ts";

@@ -1,11 +1,11 @@
 /** Implements `walraft export`, which writes a consistent snapshot of any size as text. */
 import { type Client, type Database, isWalraftError } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
-import { ExportNotes } from "../../client/tabular/export_notes.ts";
-import type { TargetTable } from "../../client/tabular/tabular_types.ts";
-import { describeTable } from "../../client/tabular/target_table.ts";
-import { exportRows } from "../../client/tabular/export_rows.ts";
-import { rowWriter } from "../../client/tabular/row_writer.ts";
+import { ExportNotes } from "../../tabular/export_notes.ts";
+import type { TargetTable } from "../../tabular/tabular_types.ts";
+import { describeTable } from "../../tabular/target_table.ts";
+import { exportRows } from "../../tabular/export_rows.ts";
+import { rowWriter } from "../../tabular/row_writer.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { isStandardOutput, saveText, targetName } from "../backup/save_database.ts";
 import { type CommandContext, EXIT } from "../command.ts";

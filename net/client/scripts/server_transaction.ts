@@ -5,9 +5,8 @@ import type { Json } from "../calls/attempt.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
 import type { Database } from "../database.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
-import { isWalraftError, type WalraftError } from "../walraft_error.ts";
+import { isWalraftError, type WalraftError, withMessage } from "../walraft_error.ts";
 import { QUERY_TARGET, type QueryTarget } from "../query_calls.ts";
-import { withMessage } from "../tabular/rejected_row.ts";
 import {
   type HranaResult,
   type HranaStatement,

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
-import { exportRows, type ExportSubject } from "../../client/tabular/export_rows.ts";
-import type { ExportFormat } from "../../client/tabular/row_writer.ts";
+import { exportRows, type ExportSubject } from "../../tabular/export_rows.ts";
+import type { ExportFormat } from "../../tabular/row_writer.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";

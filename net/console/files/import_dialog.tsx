@@ -1,10 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { Database } from "../../client/mod.ts";
-import { importRows } from "../../client/tabular/import_rows.ts";
-import { inspectFile } from "../../client/tabular/inspect_file.ts";
-import type { FileSource, Inspection, ReadOptions } from "../../client/tabular/tabular_types.ts";
-import { readTable } from "../../client/tabular/target_table.ts";
+import { importRows } from "../../tabular/import_rows.ts";
+import { inspectFile } from "../../tabular/inspect_file.ts";
+import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
+import { readTable } from "../../tabular/target_table.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";

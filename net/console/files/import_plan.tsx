@@ -1,5 +1,5 @@
-import { nameColumns } from "../../client/tabular/csv_layout.ts";
-import { ENCODINGS } from "../../client/tabular/inspect_file.ts";
+import { nameColumns } from "../../tabular/csv_layout.ts";
+import { ENCODINGS } from "../../tabular/inspect_file.ts";
 import {
   CHOSEN,
   type ColumnPlan,
@@ -7,7 +7,7 @@ import {
   type Inspection,
   type ReadOptions,
   toResponse,
-} from "../../client/tabular/tabular_types.ts";
+} from "../../tabular/tabular_types.ts";
 import { withoutFlags } from "./without_flags.ts";
 
 interface ImportPlanProps {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { typeOption } from "../../client/tabular/column_types.ts";
+import { typeOption } from "../../tabular/column_types.ts";
 import { withoutFlags } from "./without_flags.ts";
 
 Deno.test("import notes name the dialog's controls instead of command-line options", () => {

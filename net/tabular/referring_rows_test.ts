@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ClientCluster } from "../../../tests/support/client_cluster.ts";
-import { memoryFile } from "../../../tests/support/memory_file.ts";
+import { ClientCluster } from "../../tests/support/client_cluster.ts";
+import { memoryFile } from "../../tests/support/memory_file.ts";
 import { importRows } from "./import_rows.ts";
 import { inspectFile } from "./inspect_file.ts";
 

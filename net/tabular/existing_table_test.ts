@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { memoryFile } from "../../../tests/support/memory_file.ts";
-import { failure } from "../../../tests/support/scripted_node.ts";
-import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
-import { connect } from "../mod.ts";
+import { memoryFile } from "../../tests/support/memory_file.ts";
+import { failure } from "../../tests/support/scripted_node.ts";
+import { SqliteNode } from "../../tests/support/sqlite_node.ts";
+import { connect } from "../client/mod.ts";
 import { importRows } from "./import_rows.ts";
 import { inspectFile } from "./inspect_file.ts";
 import type { ReadOptions } from "./tabular_types.ts";

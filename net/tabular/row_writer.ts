@@ -1,9 +1,9 @@
 /** Formats rows incrementally as CSV, JSON, NDJSON or SQL. */
-import type { SqlRowArray, SqlValue } from "../mod.ts";
+import type { SqlRowArray, SqlValue } from "../client/mod.ts";
 import type { TargetTable } from "./tabular_types.ts";
 import { looksTyped } from "./target_cells.ts";
 import { convertsNothing, findColumn } from "./target_table.ts";
-import { csvField, formatValue, jsonLiteral, quoteName, sqlLiteral } from "../../common/value_text.ts";
+import { csvField, formatValue, jsonLiteral, quoteName, sqlLiteral } from "../common/value_text.ts";
 
 export type ExportFormat = "csv" | "json" | "ndjson" | "sql";
 

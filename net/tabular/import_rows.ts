@@ -5,14 +5,15 @@ import {
   isWalraftError,
   type SqlStatement,
   type WalraftError,
-} from "../mod.ts";
+} from "../client/mod.ts";
 import { type BoundValue, columnDefinition, columnValue, rowElement, RowEncoder } from "./row_encoder.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../common/value_text.ts";
 import { nameColumns } from "./csv_layout.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { isUneven, readRows } from "./read_rows.ts";
 import { findReferences, type Reference, replaceReferencedRows } from "./referring_rows.ts";
-import { findRejectedLine, isRejectedRow, rejectedRowError, withMessage } from "./rejected_row.ts";
+import { findRejectedLine, isRejectedRow, rejectedRowError } from "./rejected_row.ts";
+import { withMessage } from "../client/walraft_error.ts";
 import { clearLeftovers, newStagingName } from "./staging_tables.ts";
 import { readTable } from "./target_table.ts";
 import {

@@ -2,8 +2,8 @@
  * Finds the line of the file that caused a constraint error. SQLite's error names only the constraint, not
  * the row.
  */
-import type { CallOptions, Database, SqlStatement } from "../mod.ts";
-import { isWalraftError, WalraftError } from "../walraft_error.ts";
+import type { CallOptions, Database, SqlStatement } from "../client/mod.ts";
+import { isWalraftError, type WalraftError, withMessage } from "../client/walraft_error.ts";
 
 /** The steps that copy staged rows into the table. */
 interface CopySteps {
@@ -23,12 +23,6 @@ const problemOf = (error: Error): string => error.message.replace(PREFIX, "");
 
 export const isRejectedRow = (error: unknown): error is WalraftError =>
   isWalraftError(error) && (error.code === "constraint_failed" || /datatype mismatch/.test(error.message));
-
-/** Returns a copy of the error with a different message. */
-export function withMessage(error: WalraftError, message: string): WalraftError {
-  const { code, retry, mayHaveCommitted, status, details } = error;
-  return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });
-}
 
 /** Rewrites an error to give the file's line instead of the statement's position. */
 export function rejectedRowError(error: WalraftError, file: string, line: number | undefined): WalraftError {

@@ -3,11 +3,12 @@
  * immediately, even if the same key is inserted again. The rows are therefore replaced with foreign keys off, and the
  * actions then run only for the keys that are gone.
  */
-import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { quoteName } from "../../common/value_text.ts";
-import type { Database } from "../mod.ts";
-import type { Transaction } from "../transactions/transaction.ts";
-import { isRejectedRow, withMessage } from "./rejected_row.ts";
+import { CHECK_ORPHANS, modeStatement } from "../../core/sql_text/foreign_keys_switch.ts";
+import { quoteName } from "../common/value_text.ts";
+import type { Database } from "../client/mod.ts";
+import type { Transaction } from "../client/transactions/transaction.ts";
+import { isRejectedRow } from "./rejected_row.ts";
+import { withMessage } from "../client/walraft_error.ts";
 import { TabularError } from "./tabular_types.ts";
 import { toExpression } from "./target_table.ts";
 

@@ -1,12 +1,12 @@
 /** Finds exported values that would change if `load` read them back. */
-import type { SqlRowArray, SqlValue } from "../mod.ts";
+import type { SqlRowArray, SqlValue } from "../client/mod.ts";
 import { DATES, ISO_DATE, SHAPE, shapeOf } from "./cell_shape.ts";
 import { cut, quoted, typeOption } from "./column_types.ts";
 import { type ExportFormat, FORMULA, type WriterOptions } from "./row_writer.ts";
 import type { TargetColumn } from "./tabular_types.ts";
 import { looksTyped } from "./target_cells.ts";
 import { convertsNothing, findColumn, requiresNumbers } from "./target_table.ts";
-import { formatReal, formatValue } from "../../common/value_text.ts";
+import { formatReal, formatValue } from "../common/value_text.ts";
 
 const USE_JSON = "JSON and SQL preserve it";
 

@@ -3,7 +3,7 @@ import { DATES, INTEGERS, NUMBERS, SHAPE, shapeOf, SQLITE_NUMBER } from "./cell_
 import { type ColumnProfile, cut } from "./column_types.ts";
 import type { Place, TargetKind } from "./tabular_types.ts";
 import { convertsNothing } from "./target_table.ts";
-import { formatReal } from "../../common/value_text.ts";
+import { formatReal } from "../common/value_text.ts";
 
 /** The boolean literals that PostgreSQL accepts. */
 const BOOLEANS: ReadonlyMap<string, 0 | 1> = new Map([

@@ -6,10 +6,10 @@ import {
   type SqlParameter,
   type SqlRowArray,
   type SqlValue,
-} from "../mod.ts";
+} from "../client/mod.ts";
 import { ExportNotes } from "./export_notes.ts";
 import { describeTable } from "./target_table.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../common/value_text.ts";
 import { type ExportFormat, rowWriter, type WriterOptions } from "./row_writer.ts";
 import { TabularError } from "./tabular_types.ts";
 

@@ -1,7 +1,7 @@
 import { equal, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { generalShapeOf, ISO_DATE, plainShapeOf, SQLITE_NUMBER } from "./cell_shape.ts";
-import { sized } from "../../../tests/support/rotation.ts";
+import { sized } from "../../tests/support/rotation.ts";
 
 /** Returns whether the fast path accepts the text. */
 function check(text: string): boolean {

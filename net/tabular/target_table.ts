@@ -1,7 +1,7 @@
 /** Describes the table that receives an import, and matches file columns to it. */
-import { type Database, isWalraftError, type SqlRowArray } from "../mod.ts";
+import { type Database, isWalraftError, type SqlRowArray } from "../client/mod.ts";
 import { TabularError, type TargetColumn, type TargetKind, type TargetTable } from "./tabular_types.ts";
-import { sqlLiteral } from "../../common/value_text.ts";
+import { sqlLiteral } from "../common/value_text.ts";
 
 /** Runs a query and returns its rows as arrays. */
 type RunQuery = (

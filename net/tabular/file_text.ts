@@ -1,7 +1,7 @@
 /** Detects a file's encoding and compression, and decodes its text. */
 import { each, gunzip } from "./byte_streams.ts";
 import { type FileSource, TabularError } from "./tabular_types.ts";
-import { toHex } from "../../common/value_text.ts";
+import { toHex } from "../common/value_text.ts";
 
 /** The sample size used to detect the encoding, delimiter and header. */
 export const SAMPLE_BYTES = 256 * 1024;

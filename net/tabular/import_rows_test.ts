@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { memoryFile } from "../../../tests/support/memory_file.ts";
-import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
-import { connect, type Database, type SqlValue } from "../mod.ts";
+import { memoryFile } from "../../tests/support/memory_file.ts";
+import { SqliteNode } from "../../tests/support/sqlite_node.ts";
+import { connect, type Database, type SqlValue } from "../client/mod.ts";
 import { exportRows } from "./export_rows.ts";
 import { type ImportOptions, importRows } from "./import_rows.ts";
 import { inspectFile } from "./inspect_file.ts";

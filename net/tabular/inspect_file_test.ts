@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { latin1, memoryFile, utf16 } from "../../../tests/support/memory_file.ts";
+import { latin1, memoryFile, utf16 } from "../../tests/support/memory_file.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { readRows } from "./read_rows.ts";
 import { RowEncoder } from "./row_encoder.ts";

@@ -3,7 +3,7 @@
  * error.
  */
 import assert from "node:assert/strict";
-import { memoryFile } from "../../../tests/support/memory_file.ts";
+import { memoryFile } from "../../tests/support/memory_file.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { readRows } from "./read_rows.ts";
 import { RowEncoder } from "./row_encoder.ts";

@@ -2,7 +2,7 @@
  * Extracts a JSON object's members as source text, because `JSON.parse` would round numbers and drop
  * duplicate keys.
  */
-import { messageOf } from "../../../core/base/thrown.ts";
+import { messageOf } from "../../core/base/thrown.ts";
 import { isTooLong } from "./row_encoder.ts";
 import { TabularError } from "./tabular_types.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { latin1, memoryFile, utf16 } from "../../../tests/support/memory_file.ts";
-import type { SqlValue } from "../mod.ts";
+import { latin1, memoryFile, utf16 } from "../../tests/support/memory_file.ts";
+import type { SqlValue } from "../client/mod.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { readRows } from "./read_rows.ts";
 import { RowEncoder } from "./row_encoder.ts";

@@ -1,4 +1,4 @@
-import { messageOf } from "../../../core/base/thrown.ts";
+import { messageOf } from "../../core/base/thrown.ts";
 import { TabularError } from "./tabular_types.ts";
 
 /** The part of a `node:zlib` stream that this file uses. */

@@ -169,7 +169,7 @@ for (
     ["standalone/archive_bench.ts", "--seconds", "0.5", "--rate", "50", "--databases", "2"],
     ["standalone/processes_bench.ts", "--smoke", "--processes", "2", "--workloads", "insert"],
     ["standalone/statistics_bench.ts", "--rounds", "1"],
-    ["standalone/mounted_bench.ts", "--smoke"],
+    ["standalone/grpsqlite_bench.ts", "--smoke"],
     ["standalone/large_bench.ts", "--smoke"],
     ["standalone/branch_bench.ts", "4"],
   ] as const

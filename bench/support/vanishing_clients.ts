@@ -1,6 +1,6 @@
 /** Clients of each protocol that do some work on the table `note`, and then disappear without ending their session. */
 import { WireClient } from "../../tests/dqlite/wire_client.ts";
-import { MountedSqlite } from "../../tests/grpsqlite/mounted_sqlite.ts";
+import { RemoteSqlite } from "../../tests/grpsqlite/remote_sqlite.ts";
 import { PacketClient } from "../../tests/mysql/packet_client.ts";
 
 export const PROTOCOLS = ["mysql", "dqlite", "line", "pages"] as const;
@@ -91,6 +91,6 @@ export function download({ httpPort, database }: Target): Promise<void> {
 }
 
 export async function mount({ ports, database }: Target): Promise<void> {
-  const program = await MountedSqlite.open(database, "ro", { port: ports.pages, version: 2 });
+  const program = await RemoteSqlite.open(database, "ro", { port: ports.pages, version: 2 });
   await program.run("SELECT count(*) FROM note").finally(() => program.kill());
 }

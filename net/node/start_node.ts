@@ -15,7 +15,7 @@ import { withFleetRouting } from "../../core/node/fleet/fleet_routing.ts";
 import type { Node } from "../../core/node/node.ts";
 import { openNode } from "../../core/node/open_node.ts";
 import { reportIgnoredOrigins } from "../server/http/cors.ts";
-import type { MountGuard } from "../server/mount_guard.ts";
+import type { VolumeGuard } from "../server/volume_guard.ts";
 import { memorySharesOf } from "../server/node_memory.ts";
 import { openArchive } from "../server/open_archive.ts";
 import { openFleet } from "../server/open_fleet.ts";
@@ -74,7 +74,7 @@ export async function startNode(entry: string, options: ServeOptions): Promise<R
   const tlsOf = await openTls(options, clock, events);
   logWarnings(options, events);
   const stores = await openStores(options, { clock, random, events });
-  const lock = takeDataDirectory(options, stores.mounts);
+  const lock = takeDataDirectory(options, stores.volumes);
   const isFrom04 = hasRun04(new DenoDisk(options.dataDirectory));
   const { each, http: limits } = connectionsOfEach(options, events);
   const metrics = new HttpMetrics(clock.delays, clientMemoryOf(options));
@@ -149,11 +149,11 @@ function appFactory(
 
 function takeDataDirectory(
   { dataDirectory, isOlderDirectory }: ServeOptions,
-  mounts: readonly (MountGuard | undefined)[],
+  volumes: readonly (VolumeGuard | undefined)[],
 ): DataDirLock {
   const lock = DataDirLock.take(dataDirectory);
   if (isOlderDirectory) markOlderDirectory(dataDirectory);
-  for (const mount of mounts) mount?.remember();
+  for (const volume of volumes) volume?.remember();
   return lock;
 }
 
@@ -163,7 +163,11 @@ async function openStores(
 ) {
   const [archive, fleet] = [await openArchive(options, deps), await openFleet(options, deps)];
   const close = (): void => [archive, fleet].forEach((store) => store.close());
-  return { options: { ...archive.options, ...fleet.options }, mounts: [archive.mount, fleet.mount], close };
+  return {
+    options: { ...archive.options, ...fleet.options },
+    volumes: [archive.volume, fleet.volume],
+    close,
+  };
 }
 
 async function openFleetRelay(

@@ -7,13 +7,13 @@ import { messageOf } from "../../core/base/thrown.ts";
 import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
 import { UsageError } from "../common/usage_error.ts";
-import { MountGuard } from "./mount_guard.ts";
+import { VolumeGuard } from "./volume_guard.ts";
 import { memorySharesOf } from "./node_memory.ts";
 import type { NodeTuning } from "./serve_options.ts";
 
 interface OpenArchive {
   readonly options: { readonly archive?: ArchiveOptions };
-  readonly mount?: MountGuard | undefined;
+  readonly volume?: VolumeGuard | undefined;
   /** Aborts requests in flight. */
   close(): void;
 }
@@ -35,10 +35,10 @@ export async function openArchive(
   try {
     const sources = { ...SYSTEM_SOURCES, allowsInstanceRole: tuning.archiveInstanceRole };
     const encryption = tuning.archiveEncryption;
-    const mount = MountGuard.of(url, dataDirectory, "archive");
-    const store = openStore(url, { ...deps, signal: closing.signal, encryption, mount }, sources);
+    const volume = VolumeGuard.of(url, dataDirectory, "archive");
+    const store = openStore(url, { ...deps, signal: closing.signal, encryption, volume }, sources);
     return {
-      mount,
+      volume,
       options: {
         archive: {
           store,

@@ -5,12 +5,12 @@ import type { FleetOptions } from "../../core/group/fleet/fleet_deps.ts";
 import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
 import { UsageError } from "../common/usage_error.ts";
-import { MountGuard } from "./mount_guard.ts";
+import { VolumeGuard } from "./volume_guard.ts";
 import type { NodeTuning } from "./serve_options.ts";
 
 interface OpenFleet {
   readonly options: { readonly fleet?: FleetOptions };
-  readonly mount?: MountGuard | undefined;
+  readonly volume?: VolumeGuard | undefined;
   /** Aborts requests in flight. */
   close(): void;
 }
@@ -41,10 +41,10 @@ export async function openFleet(
       );
     }
     const sources = { ...SYSTEM_SOURCES, allowsInstanceRole: tuning.archiveInstanceRole };
-    const mount = MountGuard.of(url, dataDirectory, "fleet");
-    const store = openStore(url, { ...deps, signal: closing.signal, mount }, sources);
+    const volume = VolumeGuard.of(url, dataDirectory, "fleet");
+    const store = openStore(url, { ...deps, signal: closing.signal, volume }, sources);
     return {
-      mount,
+      volume,
       options: { fleet: { store, skipsCheck } },
       close: () => closing.abort(new NodeError("stopping", "The node is stopping")),
     };

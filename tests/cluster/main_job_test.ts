@@ -3,7 +3,7 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { connect } from "../../net/client/mod.ts";
 import { WireDatabase } from "../../net/client/wire/wire_database.ts";
-import { MountedSqlite } from "../grpsqlite/mounted_sqlite.ts";
+import { RemoteSqlite } from "../grpsqlite/remote_sqlite.ts";
 import { PacketClient } from "../mysql/packet_client.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
@@ -44,7 +44,7 @@ const CLIENTS: Readonly<Record<string, (endpoint: Endpoint, sql: string) => Prom
     }
   },
   "gRPSQLite": async ({ portOf }, sql) => {
-    using mounted = await MountedSqlite.open("main", "rw", { port: portOf("pages"), version: 2 });
+    using mounted = await RemoteSqlite.open("main", "rw", { port: portOf("pages"), version: 2 });
     await mounted.run(sql);
     await mounted.close();
   },

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { eventually, type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
-import { MountedSqlite } from "./mounted_sqlite.ts";
+import { RemoteSqlite } from "./remote_sqlite.ts";
 
 /** The targets of kill -9: the leader, the node that the client is connected to, or the client itself. */
 export const VICTIMS = ["leader", "own member", "program"] as const;
@@ -39,9 +39,9 @@ export class CrashRounds {
     return rounds;
   }
 
-  async #mount(node: NodeProcess, mode: "ro" | "rw"): Promise<MountedSqlite> {
+  async #mount(node: NodeProcess, mode: "ro" | "rw"): Promise<RemoteSqlite> {
     const port = node.protocolPort;
-    const program = await MountedSqlite.start({ port, version: this.#version });
+    const program = await RemoteSqlite.start({ port, version: this.#version });
     // Retry until the lease of a killed client has expired.
     await eventually("the database can be mounted", () => program.open("main", mode).then(() => true));
     return program;
@@ -82,7 +82,7 @@ export class CrashRounds {
     }
   }
 
-  async #commitNext(program: MountedSqlite): Promise<boolean> {
+  async #commitNext(program: RemoteSqlite): Promise<boolean> {
     const n = this.#begun = Math.max(this.#begun, this.#committed) + 1;
     const [from, to] = [this.#random.integer(0, ACCOUNTS - 1), this.#random.integer(0, ACCOUNTS - 1)];
     try {
@@ -101,7 +101,7 @@ export class CrashRounds {
   }
 
   /** Checks the invariants and returns the number of the last transaction in the database. */
-  async #check(program: MountedSqlite): Promise<number> {
+  async #check(program: RemoteSqlite): Promise<number> {
     const [[n], ...rest] = await program.run(
       "SELECT max(n) FROM step; SELECT sum(balance) FROM account; PRAGMA integrity_check",
     ) as [[number], ...unknown[]];

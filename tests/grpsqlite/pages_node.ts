@@ -5,7 +5,7 @@ import type { Access } from "../../net/server/access/access.ts";
 import { listen } from "../../net/common/tcp/listen.ts";
 import { WireNode } from "../dqlite/wire_node.ts";
 import { openAccess } from "../support/open_access.ts";
-import { MountedSqlite, type MountOptions } from "./mounted_sqlite.ts";
+import { type RemoteOptions, RemoteSqlite } from "./remote_sqlite.ts";
 
 /**
  * A single-node cluster that serves gRPSQLite. The class also tracks the clients that have mounted the node's
@@ -15,7 +15,7 @@ export class PagesNode {
   readonly #wire: WireNode;
   readonly access: Access;
   readonly #server: PagesServer;
-  readonly #mounted: MountedSqlite[] = [];
+  readonly #mounted: RemoteSqlite[] = [];
 
   constructor(wire: WireNode, token: string | undefined) {
     const clock = new SystemClock();
@@ -46,9 +46,9 @@ export class PagesNode {
   async mount(
     path: string,
     mode: "ro" | "rw",
-    options: Omit<MountOptions, "port">,
-  ): Promise<MountedSqlite> {
-    const mounted = await MountedSqlite.open(path, mode, { port: this.port, ...options });
+    options: Omit<RemoteOptions, "port">,
+  ): Promise<RemoteSqlite> {
+    const mounted = await RemoteSqlite.open(path, mode, { port: this.port, ...options });
     this.#mounted.push(mounted);
     return mounted;
   }

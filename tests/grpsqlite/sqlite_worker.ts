@@ -1,5 +1,5 @@
 /**
- * The worker behind `MountedSqlite`. It runs SQLite, whose VFS blocks while the main thread makes each gRPC
+ * The worker behind `RemoteSqlite`. It runs SQLite, whose VFS blocks while the main thread makes each gRPC
  * call.
  */
 import createModule from "wa-sqlite/dist/wa-sqlite.mjs";

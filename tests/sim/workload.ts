@@ -11,7 +11,7 @@ import { Clients, Lost } from "./clients.ts";
 import { feed, joined, readList } from "./database_bytes.ts";
 import type { History, Read, Write } from "./history.ts";
 import type { LogModel } from "./log_model.ts";
-import { runMount } from "./mount_client.ts";
+import { runClaim } from "./claim_client.ts";
 import { CHANGING, PastClients } from "./past_client.ts";
 import { counting, ordering, ProcedureClients } from "./procedure_client.ts";
 import type { Machine, SimCluster } from "./sim_cluster.ts";
@@ -276,7 +276,7 @@ export class Workload {
       case "quota":
         return await this.#setQuota(machine, database);
       case "mount":
-        return await runMount(this.#site, machine, database);
+        return await runClaim(this.#site, machine, database);
       case "reshape":
         return await this.past.reshape(machine);
       case "backup_as_of":

@@ -8,7 +8,7 @@ import type { Statement } from "../../sql/values.ts";
 import { stoppedLeading } from "../writes/leader_log.ts";
 import { deleteLease, type LeaseRow, saveLeases, selectLeases } from "./lease_table.ts";
 import type { MountDeps } from "./mount_deps.ts";
-import { MountedDatabase } from "./mounted_database.ts";
+import { LeasedDatabase } from "./leased_database.ts";
 import { readRows } from "./stored_state.ts";
 
 /** The leader waits slightly longer than the owner, because their clocks may run at different rates. */
@@ -22,7 +22,7 @@ export interface Lease {
   readonly owner: string;
   readonly key: string;
   readonly holder: string;
-  readonly databases: ReadonlyMap<string, MountedDatabase>;
+  readonly databases: ReadonlyMap<string, LeasedDatabase>;
   /** When this leader granted or loaded the lease. */
   readonly sinceMs: Milliseconds;
   /** When the row is deleted. Until that commits, even an ended lease excludes other owners. */
@@ -90,7 +90,7 @@ export class Leases {
 
   #add([owner, key, holder, isCanceled]: LeaseRow): Lease {
     const names = databasesOf(owner);
-    const databases = new Map(names.map((name) => [name, new MountedDatabase(this.#deps, name, this)]));
+    const databases = new Map(names.map((name) => [name, new LeasedDatabase(this.#deps, name, this)]));
     const sinceMs = this.#deps.clock.nowMs();
     const end = isCanceled ? "canceled" : undefined;
     const lease: Lease = { owner, key, holder, databases, sinceMs, untilMs: sinceMs + HOLD_MS, end };

@@ -19,7 +19,7 @@ import { acquire, checkRequest } from "./acquisition.ts";
 import { type Lease, Leases } from "./leases.ts";
 import { LockedDatabase } from "./locked_database.ts";
 import type { MountDeps } from "./mount_deps.ts";
-import type { MountedDatabase } from "./mounted_database.ts";
+import type { LeasedDatabase } from "./leased_database.ts";
 
 /** The leader's side of `Mounts`. On other nodes, every call fails with `not_leader`. */
 export class MountService implements MountOwners {
@@ -219,7 +219,7 @@ export class MountService implements MountOwners {
   }
 }
 
-function databaseIn({ databases }: Lease, name: string): MountedDatabase {
+function databaseIn({ databases }: Lease, name: string): LeasedDatabase {
   const database = databases.get(name);
   if (database === undefined) {
     throw new NodeError("bad_request", `Database ${name} is not part of this mount`);

@@ -10,7 +10,7 @@ import {
 import type { Database } from "../../pages/database.ts";
 import { Batch } from "./batch.ts";
 import type { EntryAt } from "./commit_queue.ts";
-import { MountedWriter } from "./mounted_writer.ts";
+import { ClaimedWriter } from "./claimed_writer.ts";
 import { OpenTransaction } from "./open_transaction.ts";
 import {
   describePending,
@@ -151,7 +151,7 @@ export class DatabaseWriter implements HeldWriter {
     return this.#sender !== undefined;
   }
 
-  /** The number of writes, transactions and mounts that hold or wait for the write lock. */
+  /** The number of writes, transactions and claims that hold or wait for the write lock. */
   get pendingCount(): number {
     return this.#queue.length + (this.#lockHolder?.requestCount ?? 0);
   }
@@ -199,7 +199,7 @@ export class DatabaseWriter implements HeldWriter {
       Iterator.from(this.#queue).some((each) => !isWrite(each) && !isReservation(each));
   }
 
-  /** Describes the writes, transactions and mounts that hold or wait for the write lock. */
+  /** Describes the writes, transactions and claims that hold or wait for the write lock. */
   active(): ActiveStatement[] {
     const held = this.#lockHolder?.active().map((each) => ({ ...each, ...this.#progress })) ?? [];
     const queued = {
@@ -378,7 +378,7 @@ export class DatabaseWriter implements HeldWriter {
   }
 }
 
-/** Dequeues the next lock holder: one transaction, reservation or mount, or all writes that can run as a batch. */
+/** Dequeues the next lock holder: one transaction, reservation or claim, or all writes that can run as a batch. */
 function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHolder | undefined {
   const [first] = queue;
   if (first === undefined) return undefined;
@@ -388,7 +388,7 @@ function nextLockHolder(queue: WaitingWrites, writer: HeldWriter): WriteLockHold
   if (isWrite(first)) return new Batch(queue.takeBatch(countMax), writer);
   queue.takeFirst();
   if (isReservation(first)) return first.reservation;
-  return first.holder === undefined ? new OpenTransaction(first, writer) : new MountedWriter(first, writer);
+  return first.holder === undefined ? new OpenTransaction(first, writer) : new ClaimedWriter(first, writer);
 }
 
 /** The requests that wait for one database's write lock. The queue is FIFO, except that reservations can be overtaken. */

@@ -21,7 +21,7 @@ export interface WriteCommitted extends Committed {
 
 /** The fields common to all requests for a database's write lock. */
 export interface Turn<T> {
-  /** The time by which a write must have finished, or a transaction or mount must have begun. */
+  /** The time by which a write must have finished, or a transaction or claim must have begun. */
   readonly deadlineMs: Milliseconds;
   readonly queuedMs: Milliseconds;
   readonly resolve: (value: T) => void;
@@ -63,17 +63,17 @@ export interface PendingReservation
 }
 
 /** An external SQLite instance that is waiting for the write lock so that it can commit its own pages. */
-export interface PendingMount extends Turn<PageWriter> {
+export interface PendingClaim extends Turn<PageWriter> {
   readonly request?: never;
   readonly activityId?: never;
   readonly tokenId?: never;
   /** The client's name, shown in the errors that other writers get. */
   readonly holder: string;
-  /** The mount ends after this long without a heartbeat from the client. */
+  /** The claim ends after this long without a heartbeat from the client. */
   readonly holdMs: Milliseconds;
 }
 
-export type Pending = PendingWrite | PendingTransaction | PendingReservation | PendingMount;
+export type Pending = PendingWrite | PendingTransaction | PendingReservation | PendingClaim;
 
 export function isReservation(waiting: Pending): waiting is PendingReservation {
   return "reservation" in waiting;
@@ -125,7 +125,7 @@ export function textOf(statements: readonly Statement[]): string {
 }
 
 /**
- * Describes a write, transaction or mount for `NodeService.activity`. The SQL that runs on a mounted database
+ * Describes a write, transaction or claim for `NodeService.activity`. The SQL that runs on a claimed database
  * is unknown.
  */
 export function describePending(

@@ -30,10 +30,10 @@ export class DirectoryStore implements ObjectStore {
   readonly #directories: DatabaseDirectories;
   /** The file system that held the archive at the first write. */
   #device: number | undefined;
-  readonly #mount: StoreDeps["mount"];
+  readonly #volume: StoreDeps["volume"];
 
-  constructor(dir: string, clock: Pick<Clock, "wallMs">, mount?: StoreDeps["mount"]) {
-    this.#mount = mount;
+  constructor(dir: string, clock: Pick<Clock, "wallMs">, volume?: StoreDeps["volume"]) {
+    this.#volume = volume;
     this.#clock = clock;
     this.name = dir;
     this.#directories = new DatabaseDirectories(dir, clock);
@@ -49,7 +49,7 @@ export class DirectoryStore implements ObjectStore {
       stepMs = nowMs;
     };
     return await this.#run(`write ${name} to`, async () => {
-      await this.#requireMount(`write ${name} to`);
+      await this.#requireVolume(`write ${name} to`);
       if (this.#device === undefined || await this.#wasEmptied()) await this.#prepare();
       const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
       try {
@@ -64,7 +64,7 @@ export class DirectoryStore implements ObjectStore {
 
   async get(name: string, range?: ObjectRange): Promise<Uint8Array | undefined> {
     return await this.#run(`read ${name} from`, async () => {
-      await this.#requireMount(`read ${name} from`);
+      await this.#requireVolume(`read ${name} from`);
       using file = await unlessMissing(Deno.open(await this.#pathOf(name)));
       if (file === undefined) return undefined;
       const { size } = await file.stat();
@@ -110,8 +110,8 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async #requireMount(what: string): Promise<void> {
-    const problem = await this.#mount?.problem();
+  async #requireVolume(what: string): Promise<void> {
+    const problem = await this.#volume?.problem();
     if (problem !== undefined) throw archiveFailed(`${what} ${this.name}`, problem);
   }
 
@@ -197,7 +197,7 @@ export class DirectoryStore implements ObjectStore {
   /** Returns a directory's path and its sorted entries. Subdirectory names end with `/`. */
   async #entries(dir: string): Promise<{ path: string; names: string[] }> {
     const names: string[] = [];
-    await this.#run("list", () => this.#requireMount("list"));
+    await this.#run("list", () => this.#requireVolume("list"));
     const path = await this.#run("list", () => this.#pathOf(dir));
     await this.#run("list", () => unlessMissing(addEntries(path, "", names)));
     const levels = names.indexOf(LEVELS);

@@ -14,7 +14,7 @@ import type { StoreDeps } from "./store_deps.ts";
 export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM_SOURCES): ObjectStore {
   const place = archivePlace(url);
   if ("directory" in place) {
-    if (deps.encryption === undefined) return new DirectoryStore(place.directory, deps.clock, deps.mount);
+    if (deps.encryption === undefined) return new DirectoryStore(place.directory, deps.clock, deps.volume);
     throw new Error(
       `Cannot use an encryption key with the directory ${url}: only a bucket supports one; use disk encryption`,
     );

@@ -11,7 +11,7 @@ export interface StoreDeps {
   /** Receives failures that do not yet cause a request to fail. */
   readonly events?: EventSink;
   /** For a directory, reports that its file system is not mounted. */
-  readonly mount?: { problem(): Promise<string | undefined> } | undefined;
+  readonly volume?: { problem(): Promise<string | undefined> } | undefined;
   readonly encryption?: ArchiveEncryption | undefined;
 }
 

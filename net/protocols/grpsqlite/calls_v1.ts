@@ -4,7 +4,7 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { TemporaryFile, TemporarySpace } from "../../../core/sql/temporary_file.ts";
 import type { Access } from "../../server/access/access.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";
-import { type ClientDeps, databaseOf, MountClient } from "./client.ts";
+import { type ClientDeps, databaseOf, PagesClient } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
@@ -30,7 +30,7 @@ interface PointInTime {
  * A client process. The v1 VFS tracks only one lease, one read timestamp and one cached copy of page 1,
  * regardless of how many files are open.
  */
-class Process extends MountClient {
+class Process extends PagesClient {
   /**
    * The log index of the last read from each database. A file size request carries no index, so the server
    * uses the index stored here. A newly opened database has no entry until its first read.
@@ -95,9 +95,9 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
 
   async AcquireLease({ context, database }: RequestV1<"AcquireLease">, caller: Caller) {
     const process = await this.clients.find(context, caller);
-    const { pageSize, lease } = await process.mount(database);
+    const { pageSize, lease } = await process.claim(database);
     if (pageSize === SECTOR_BYTES) return { leaseId: lease };
-    await process.unmount(lease);
+    await process.release(lease);
     throw new GrpcError(
       GrpcStatus.invalidArgument,
       `Cannot mount ${database} for writing: its page size is ${pageSize} bytes, but version 1 of the VFS supports only ` +
@@ -106,11 +106,11 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   }
 
   async HeartbeatLease({ context, leaseId }: RequestV1<"HeartbeatLease">, caller: Caller) {
-    const mount = (await this.clients.find(context, caller)).mountOf(leaseId);
-    await mount?.renew().catch((error) => {
-      if (!mount.isLost) throw error;
+    const claim = (await this.clients.find(context, caller)).claimOf(leaseId);
+    await claim?.renew().catch((error) => {
+      if (!claim.isLost) throw error;
     });
-    if (mount?.isLost === false) return NOTHING;
+    if (claim?.isLost === false) return NOTHING;
     throw new GrpcError(GrpcStatus.notFound, "The lease was lost");
   }
 
@@ -154,13 +154,13 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
 
   async AtomicWriteBatch({ writes, ...file }: RequestV1<"AtomicWriteBatch">, caller: Caller) {
     const process = await this.clients.find(file.context, caller);
-    const mount = process.requireMount(file.leaseId);
-    const { database } = mount;
+    const claim = process.requireClaim(file.leaseId);
+    const { database } = claim;
     if (kindOf(file) !== "database" || file.database !== database) throw oneDatabase(file);
     await requireIntact(writes);
     const { firstPage } = process;
-    await mount.commit(firstPage?.database === database ? firstPage.index : 0, writes);
-    process.firstPage = { database, index: mount.index };
+    await claim.commit(firstPage?.database === database ? firstPage.index : 0, writes);
+    process.firstPage = { database, index: claim.index };
     return NOTHING;
   }
 
@@ -199,7 +199,7 @@ export class CallsV1 implements Calls<typeof CALLS_V1> {
   async Close({ context, leaseId, fileName }: RequestV1<"Close">, caller: Caller) {
     const process = await this.clients.find(context, caller);
     if (fileName === "") process.closeTemporary();
-    else if (databaseOf(fileName) === process.mountOf(leaseId)?.database) await process.unmount(leaseId);
+    else if (databaseOf(fileName) === process.claimOf(leaseId)?.database) await process.release(leaseId);
     return NOTHING;
   }
 

@@ -4,7 +4,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { Access } from "../../server/access/access.ts";
 import { showCounter } from "./change_counter.ts";
 import { isChecksumOf, requireIntact } from "./checksum.ts";
-import { type ClientDeps, databaseOf, MountClient } from "./client.ts";
+import { type ClientDeps, databaseOf, PagesClient } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
@@ -23,10 +23,10 @@ const READ_AHEAD_BYTES_MAX = 1024 * 1024;
  * FAILED_PRECONDITION always means that the lease was lost.
  */
 export class CallsV2 implements Calls<typeof CALLS_V2> {
-  readonly clients: ClientTable<MountClient>;
+  readonly clients: ClientTable<PagesClient>;
 
   constructor(deps: ClientDeps, access: Access) {
-    this.clients = new ClientTable(MountClient, deps, access);
+    this.clients = new ClientTable(PagesClient, deps, access);
   }
 
   async Open({ clientToken, database: path, readonly }: RequestV2<"Open">, caller: Caller) {
@@ -34,11 +34,11 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     const client = await this.clients.find(session, caller);
     const database = databaseOf(path);
     try {
-      const mount = readonly ? undefined : await client.mount(database);
-      const { pageSize } = mount ?? await client.view(database, "", undefined);
+      const claim = readonly ? undefined : await client.claim(database);
+      const { pageSize } = claim ?? await client.view(database, "", undefined);
       return {
         session,
-        lease: mount?.lease ?? "",
+        lease: claim?.lease ?? "",
         atomicCommit: true,
         pointInTimeReads: true,
         sectorSize: pageSize,
@@ -53,13 +53,13 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   async Close({ session, lease }: LeaseV2, caller: Caller) {
-    if (lease !== "") await (await this.clients.find(session, caller)).unmount(lease);
+    if (lease !== "") await (await this.clients.find(session, caller)).release(lease);
     this.clients.forget(session);
     return NOTHING;
   }
 
   async Heartbeat({ session, lease }: LeaseV2, caller: Caller) {
-    await (await this.clients.find(session, caller)).requireMount(lease).renew();
+    await (await this.clients.find(session, caller)).requireClaim(lease).renew();
     return NOTHING;
   }
 
@@ -85,11 +85,11 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   /** Ignores the file size in the request, because page 1 determines the size. */
   async Commit({ file, writes }: RequestV2<"Commit">, caller: Caller) {
     const client = await this.clients.find(file.session, caller);
-    const mount = client.requireMount(file.lease);
+    const claim = client.requireClaim(file.lease);
     await requireIntact(writes);
-    if (mount.isNextOf(writes)) await mount.commit(mount.index, writes);
+    if (claim.isNextOf(writes)) await claim.commit(claim.index, writes);
     else await this.#requireUnchanged(client, file, writes);
-    return { version: versionOf(mount.index) };
+    return { version: versionOf(claim.index) };
   }
 
   /**
@@ -97,7 +97,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
    * restores pages during a rollback. Any other write is based on stale data. If a commit times out but later
    * succeeds, the client's data becomes stale.
    */
-  async #requireUnchanged(client: MountClient, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
+  async #requireUnchanged(client: PagesClient, file: LeaseV2, writes: readonly FileWrite[]): Promise<void> {
     for (const { offset, data: all } of writes) {
       for (let at = 0; at < all.length; at += READ_BYTES_MAX) {
         const part = all.subarray(at, at + READ_BYTES_MAX);
@@ -112,7 +112,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
   }
 
   async #read(
-    client: MountClient,
+    client: PagesClient,
     { database, lease }: LeaseV2,
     at: LogIndex | undefined,
     offset: number,
@@ -123,7 +123,7 @@ export class CallsV2 implements Calls<typeof CALLS_V2> {
     // the zeros as real pages.
     const data = await view.read(offset, Math.max(0, Math.min(length, view.size - offset)));
     const { index } = view;
-    if (lease !== "") showCounter(client.requireMount(lease).counterAt(index), data, offset);
+    if (lease !== "") showCounter(client.requireClaim(lease).counterAt(index), data, offset);
     return { data, index };
   }
 

@@ -8,7 +8,7 @@ import { PageWriters } from "./page_writers.ts";
 const CALLER = { address: "here", isAdmitted: false };
 const NOW = new Uint8Array(0);
 
-/** Simulates a client that has mounted a database for writing. The client makes one call at a time. */
+/** Simulates a client that has claimed a database for writing. The client makes one call at a time. */
 class Program {
   readonly cluster: NodeCluster;
   readonly #calls: CallsV2;

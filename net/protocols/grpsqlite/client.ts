@@ -3,7 +3,7 @@ import type { Clock } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { Pages } from "../../../core/service/pages.ts";
 import { ADMIN, type Principal } from "../../common/principal.ts";
-import { leaseLost, Mount } from "./mount.ts";
+import { Claim, leaseLost } from "./claim.ts";
 import { type FileAtPointInTime, OpenViews } from "./open_views.ts";
 import type { PageWriters } from "./page_writers.ts";
 
@@ -13,18 +13,18 @@ export interface ClientDeps {
   readonly writers: PageWriters;
 }
 
-/** Maximum number of databases that one client can mount for writing. */
-const MOUNTS_MAX = 8;
+/** Maximum number of databases that one client can claim for writing. */
+const CLAIMS_MAX = 8;
 
-/** The mounts and read views that one client has open on this node. */
-export class MountClient {
+/** The claims and read views that one client has open on this node. */
+export class PagesClient {
   usedMs: Milliseconds;
   readonly #from: string;
   readonly #principal: Principal;
   readonly #writers: PageWriters;
   readonly #views: OpenViews;
   /** Keyed by lease ID. */
-  readonly #mounts = new RecentMap<string, Mount>(MOUNTS_MAX);
+  readonly #claims = new RecentMap<string, Claim>(CLAIMS_MAX);
 
   /**
    * @param from the client's address
@@ -38,19 +38,19 @@ export class MountClient {
     this.usedMs = clock.nowMs();
   }
 
-  async mount(database: string): Promise<Mount> {
+  async claim(database: string): Promise<Claim> {
     const { id } = this.#principal;
     const shown = id === undefined || id === ADMIN.id ? "" : ` with the token ${id}`;
     const holder = `a program at ${this.#from}${shown}`;
     const principal = JSON.stringify(this.#principal);
-    const mount = await Mount.open({ database, holder, principal }, this.#writers);
-    void this.#mounts.set(mount.lease, mount)?.close();
-    return mount;
+    const claim = await Claim.open({ database, holder, principal }, this.#writers);
+    void this.#claims.set(claim.lease, claim)?.close();
+    return claim;
   }
 
   /** Returns undefined if the lease is unknown or was released. */
-  mountOf(lease: string): Mount | undefined {
-    return this.#mounts.get(lease);
+  claimOf(lease: string): Claim | undefined {
+    return this.#claims.get(lease);
   }
 
   /**
@@ -58,22 +58,22 @@ export class MountClient {
    * read at log index `at`, or read the latest state if `at` is undefined.
    */
   async view(database: string, lease: string, at: LogIndex | undefined): Promise<FileAtPointInTime> {
-    const index = lease === "" ? at : await this.requireMount(lease).settledIndex();
+    const index = lease === "" ? at : await this.requireClaim(lease).settledIndex();
     return await this.#views.open(database, index);
   }
 
   /** @throws GrpcError if the lease was lost, because the client's cached pages may be stale */
-  requireMount(lease: string): Mount {
-    const mount = this.#mounts.get(lease);
-    if (mount === undefined) throw leaseLost();
-    mount.requireRetained();
-    return mount;
+  requireClaim(lease: string): Claim {
+    const claim = this.#claims.get(lease);
+    if (claim === undefined) throw leaseLost();
+    claim.requireRetained();
+    return claim;
   }
 
-  async unmount(lease: string): Promise<void> {
-    const mount = this.#mounts.get(lease);
-    this.#mounts.delete(lease);
-    await mount?.close();
+  async release(lease: string): Promise<void> {
+    const claim = this.#claims.get(lease);
+    this.#claims.delete(lease);
+    await claim?.close();
   }
 
   closeIdle(nowMs: Milliseconds): void {
@@ -82,7 +82,7 @@ export class MountClient {
 
   close(): void {
     this.#views.close();
-    for (const mount of this.#mounts.values()) void mount.close();
+    for (const claim of this.#claims.values()) void claim.close();
   }
 }
 

@@ -4,7 +4,7 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { Pages } from "../../../core/service/pages.ts";
 import type { Access } from "../../server/access/access.ts";
 import type { Principal } from "../../common/principal.ts";
-import type { ClientDeps, MountClient } from "./client.ts";
+import type { ClientDeps, PagesClient } from "./client.ts";
 import type { Caller } from "./grpc_connection.ts";
 import { GrpcError, GrpcStatus } from "./grpc_status.ts";
 
@@ -19,15 +19,15 @@ type ClientConstructor<C> = new (
  * Tracks clients by session ID. A client receives its ID when it connects, and sends the ID with every call.
  * The ID embeds the client's token, so any node can authenticate the client, even after a restart.
  */
-export class ClientTable<C extends MountClient> {
-  readonly #MountClient: ClientConstructor<C>;
+export class ClientTable<C extends PagesClient> {
+  readonly #PagesClient: ClientConstructor<C>;
   readonly #deps: ClientDeps;
   readonly #access: Access;
   readonly #clients = new RecentMap<string, C>(LIMITS.pagesClientsMax);
   readonly #sessions = new WeakMap<C, string>();
 
-  constructor(MountClient: ClientConstructor<C>, deps: ClientDeps, access: Access) {
-    this.#MountClient = MountClient;
+  constructor(PagesClient: ClientConstructor<C>, deps: ClientDeps, access: Access) {
+    this.#PagesClient = PagesClient;
     this.#deps = deps;
     this.#access = access;
   }
@@ -43,7 +43,7 @@ export class ClientTable<C extends MountClient> {
     let client = this.#clients.get(session);
     if (client === undefined) {
       if (principal.role !== "admin") this.#limitShare(tokenOf(session));
-      client = new this.#MountClient(caller.address, principal, this.#access.nodeFor(principal), this.#deps);
+      client = new this.#PagesClient(caller.address, principal, this.#access.nodeFor(principal), this.#deps);
       this.#sessions.set(client, session);
       this.#clients.set(session, client)?.close();
     }

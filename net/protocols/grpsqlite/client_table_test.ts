@@ -2,7 +2,7 @@ import { equal, rejects } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
-import { MountClient } from "./client.ts";
+import { PagesClient } from "./client.ts";
 import { ClientTable } from "./client_table.ts";
 import { PageWriters } from "./page_writers.ts";
 
@@ -14,7 +14,7 @@ Deno.test("ClientTable rejects an existing session after its token is revoked", 
   const tokenRequest = { role: "client", grants, expiresMs: undefined, note: "" } as const;
   const { id, token } = await cluster.finish(access.tokens.create(tokenRequest));
   const writers = new PageWriters(cluster.node(1), access);
-  const clients = new ClientTable(MountClient, { clock, writers }, access);
+  const clients = new ClientTable(PagesClient, { clock, writers }, access);
   const session = clients.newSession(token);
   const caller = { address: "here", isAdmitted: false };
   const client = await cluster.finish(clients.find(session, caller));
@@ -31,7 +31,7 @@ Deno.test("ClientTable: a token with many sessions does not evict the clients of
   const tokenRequest = { role: "client", grants: [], expiresMs: undefined, note: "" } as const;
   const { token } = await cluster.finish(access.tokens.create(tokenRequest));
   const clients = new ClientTable(
-    MountClient,
+    PagesClient,
     { clock, writers: new PageWriters(cluster.node(1), access) },
     access,
   );

@@ -41,7 +41,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 
 /**
  * Converts any error to a gRPC status. To a client, `failedPrecondition` means that another client has
- * mounted the database.
+ * claimed the database.
  */
 export function toGrpcError(error: unknown): GrpcError {
   if (error instanceof GrpcError) return error;

@@ -13,7 +13,7 @@ const REQUEST = {
   kind: [1, "string"],
   database: [2, "string"],
   /**
-   * A description of the client that mounted the database. It appears in the errors that other clients
+   * A description of the client that claimed the database. It appears in the errors that other clients
    * receive.
    */
   holder: [3, "string"],
@@ -50,7 +50,7 @@ export type FileWrite = WriterRequest["writes"][number];
 export type WriterResponse = MessageOf<typeof RESPONSE>;
 
 /**
- * Manages the page writers of mounted databases. Writers run on the leader, but clients can connect to any
+ * Manages the page writers of claimed databases. Writers run on the leader, but clients can connect to any
  * node. Other nodes forward writer requests to the leader.
  */
 export class PageWriters {
@@ -86,26 +86,26 @@ export class PageWriters {
   async #respond(request: WriterRequest, timeoutMs: Milliseconds): Promise<Partial<WriterResponse>> {
     const { kind, id, base, writes } = request;
     if (kind === "open") return await this.#open(request, timeoutMs);
-    const mount = this.#writers.get(id);
+    const claim = this.#writers.get(id);
     if (kind === "close") {
-      mount?.writer.close();
+      claim?.writer.close();
       this.#writers.delete(id);
       return {};
     }
-    if (kind === "settle" && mount !== undefined) {
-      await mount.committed;
+    if (kind === "settle" && claim !== undefined) {
+      await claim.committed;
       return {};
     }
-    if (mount === undefined) {
+    if (claim === undefined) {
       throw new NodeError("not_found", "The database is no longer mounted; mount it again");
     }
-    const { writer } = mount;
+    const { writer } = claim;
     // If the writer has closed, `renew` throws the error that closed it.
     await writer.renew(LIMITS.pagesHoldMs);
     if (kind === "renew") return {};
     const pages = writes.flatMap((write) => pagesOf(write, writer.pageSize));
     const { index, term, committed } = await writer.commit(base, pages, timeoutMs);
-    mount.committed = committed;
+    claim.committed = committed;
     return { index, term };
   }
 
@@ -115,7 +115,7 @@ export class PageWriters {
     // Keep closed writers until the table is full, so that a client can find out why its writer was closed.
     if (this.#writers.size >= LIMITS.pagesClientsMax) this.#forgetEnded();
     const node = this.#access.nodeFor(JSON.parse(principal) as Principal);
-    // Opening a writer creates the database if it is missing. When recovering a mount, first check that the
+    // Opening a writer creates the database if it is missing. When recovering a claim, first check that the
     // database exists, so that a dropped database is not recreated.
     if (id !== "") (await node.openPages(database, undefined, timeoutMs)).close();
     const writer = await node.openPageWriter(database, { holder, holdMs: LIMITS.pagesHoldMs, timeoutMs });

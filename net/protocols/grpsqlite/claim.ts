@@ -12,11 +12,11 @@ import type { FileWrite, PageWriters, WriterCall, WriterRequest, WriterResponse 
 const COMMITS_MAX = 3;
 
 /**
- * A database that one client has mounted for writing. The mount commits through a page writer on the leader.
- * A leader change closes that writer, and the mount opens another on the new leader. If a different client
- * wrote in between, the mount is lost, because its client's cached pages are stale.
+ * A database that one client has claimed for writing. The claim commits through a page writer on the leader.
+ * A leader change closes that writer, and the claim opens another on the new leader. If a different client
+ * wrote in between, the claim is lost, because its client's cached pages are stale.
  */
-export class Mount {
+export class Claim {
   readonly lease: string;
   readonly #request: Pick<WriterRequest, "database" | "holder" | "principal">;
   readonly #writers: Pick<PageWriters, "ask">;
@@ -42,12 +42,12 @@ export class Mount {
     this.#counter = writer.index % 2 ** 32;
   }
 
-  /** @throws NodeError `database_mounted` if another client has mounted the database */
+  /** @throws NodeError `database_mounted` if another client has claimed the database */
   static async open(
     request: Pick<WriterRequest, "database" | "holder" | "principal">,
     writers: Pick<PageWriters, "ask">,
-  ): Promise<Mount> {
-    return new Mount(request, writers, await writers.ask("leader", "open", request, LIMITS.requestMsDefault));
+  ): Promise<Claim> {
+    return new Claim(request, writers, await writers.ask("leader", "open", request, LIMITS.requestMsDefault));
   }
 
   get database(): string {
@@ -119,7 +119,7 @@ export class Mount {
     }
   }
 
-  /** Extends the mount by `pagesHoldMs`. Once the mount expires, other clients can write. */
+  /** Extends the claim by `pagesHoldMs`. Once the claim expires, other clients can write. */
   renew(): Promise<void> {
     return this.#inTurn(async () => {
       this.requireRetained();
@@ -136,7 +136,7 @@ export class Mount {
     if (this.#isLost) throw leaseLost();
   }
 
-  /** Releases the mount. If the leader is unreachable, the writer expires on its own. */
+  /** Releases the claim. If the leader is unreachable, the writer expires on its own. */
   close(): Promise<void> {
     return this.#inTurn(() => this.#giveUp());
   }
@@ -154,7 +154,7 @@ export class Mount {
   }
 
   /**
-   * Opens a new writer. The mount is lost if the database no longer matches the state that the client sees.
+   * Opens a new writer. The claim is lost if the database no longer matches the state that the client sees.
    * @param logged a commit that the previous leader had appended to its log
    * @returns `logged` if the commit survived the leader change
    */
@@ -169,7 +169,7 @@ export class Mount {
   }
 
   /**
-   * Sends a request to the writer. If an operator has canceled the mount or dropped the database, the mount
+   * Sends a request to the writer. If an operator has canceled the claim or dropped the database, the claim
    * is lost permanently.
    */
   async #ask(

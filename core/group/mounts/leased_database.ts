@@ -18,7 +18,7 @@ interface Leadership {
 }
 
 /** Serves one owner's reads and commits of one database, during one term. */
-export class MountedDatabase {
+export class LeasedDatabase {
   /** The transaction in progress. */
   commit: StreamedCommit | undefined;
   /** When the last transaction began or ended. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { decodeCheckedJson, encodeCheckedJson } from "../../core/codec/checked_json.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { DirectoryStore } from "../common/object_stores/directory_store.ts";
-import { MountGuard } from "./mount_guard.ts";
+import { VolumeGuard } from "./volume_guard.ts";
 
 /** A link to this file system stands in for a mount, which would need root. */
 const OTHER = "/dev/shm";
@@ -24,7 +24,7 @@ Deno.test(
       await Deno.remove(`${data}/mnt`).catch(() => {});
       await Deno.symlink(target, `${data}/mnt`);
     };
-    const guard = () => MountGuard.of(directory, data, "archive")!;
+    const guard = () => VolumeGuard.of(directory, data, "archive")!;
     const start = () => new DirectoryStore(directory, new ManualClock(), guard());
     await Deno.mkdir(empty);
     await mount(volume);

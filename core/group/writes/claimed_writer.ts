@@ -12,19 +12,19 @@ import { encodePages, type Frame } from "../../pages/entry_body.ts";
 import { FileView } from "../reads/file_view.ts";
 import type { EntryAt } from "./commit_queue.ts";
 import { checkOutsidePages } from "./outside_pages.ts";
-import { describePending, type PendingMount } from "./pending_write.ts";
+import { describePending, type PendingClaim } from "./pending_write.ts";
 import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
 
 /**
- * Holds a database's write lock while an external SQLite instance has the database mounted. That instance
+ * Holds a database's write lock while an external SQLite instance has the database claimed. That instance
  * caches pages, so no other client may write. Other writes fail immediately with an error that names the lock
- * holder. No session is open during the mount, and the next session reads the changes from the log.
+ * holder. No session is open during the claim, and the next session reads the changes from the log.
  */
-export class MountedWriter implements PageWriter, WriteLockHolder {
+export class ClaimedWriter implements PageWriter, WriteLockHolder {
   readonly requestCount = 1;
-  /** A mount survives a leader change, because the next leader can determine what was committed. */
+  /** A claim survives a leader change, because the next leader can determine what was committed. */
   readonly needsLeader = false;
-  readonly #pending: PendingMount;
+  readonly #pending: PendingClaim;
   readonly #writer: HeldWriter;
   #untilMs: Milliseconds;
   /** The log index of the latest commit, and page 1 as of that commit. */
@@ -34,10 +34,10 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
   #hasCommitted = false;
   /** When `#isCommitting` last changed. */
   #sinceMs: Milliseconds;
-  /** The reason why the mount ended. */
+  /** The reason why the claim ended. */
   #end: NodeError | undefined;
 
-  constructor(pending: PendingMount, writer: HeldWriter) {
+  constructor(pending: PendingClaim, writer: HeldWriter) {
     this.#pending = pending;
     this.#writer = writer;
     this.#sinceMs = writer.deps.clock.nowMs();
@@ -82,7 +82,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
       if (this.#end !== undefined) throw this.#end;
       this.#pending.resolve(this);
     } catch (error) {
-      this.#finish(notMounted());
+      this.#finish(notClaimed());
       this.#pending.reject(error as NodeError);
     }
   }
@@ -123,8 +123,8 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
       this.#index = await this.#writer.deps.log.committed(entered, deadlineMs);
       this.#first = first;
     } catch (error) {
-      // The database's state is now unknown, so end the mount.
-      this.#finish(notMounted());
+      // The database's state is now unknown, so end the claim.
+      this.#finish(notClaimed());
       throw error;
     } finally {
       this.#setCommitting(false);
@@ -155,7 +155,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
   }
 
   close(): void {
-    this.#finish(notMounted());
+    this.#finish(notClaimed());
   }
 
   #finish(end: NodeError): void {
@@ -168,14 +168,14 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
     this.#writer.leave(this);
   }
 
-  /** Ends the mount because leadership was lost or the database was dropped. */
+  /** Ends the claim because leadership was lost or the database was dropped. */
   lose(error: NodeError): void {
     this.#end ??= error;
   }
 
-  /** Ends a mount that its client has not renewed in time. */
+  /** Ends a claim that its client has not renewed in time. */
   expire(nowMs: Milliseconds): void {
-    if (nowMs >= this.#untilMs && !this.#isCommitting) this.#finish(notMounted());
+    if (nowMs >= this.#untilMs && !this.#isCommitting) this.#finish(notClaimed());
   }
 
   active(): ActiveStatement[] {
@@ -199,7 +199,7 @@ export class MountedWriter implements PageWriter, WriteLockHolder {
   }
 }
 
-function notMounted(): NodeError {
+function notClaimed(): NodeError {
   return new NodeError(
     "not_found",
     "Cannot commit pages: the database is no longer mounted, so other clients may write to it; mount it again",

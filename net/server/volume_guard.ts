@@ -15,7 +15,7 @@ interface MountRecord {
  * Keeps a node from using the empty mount point of a store's file system, which looks like a new store. A file in
  * the data directory records the mount point, because the node may start while the file system is missing.
  */
-export class MountGuard {
+export class VolumeGuard {
   readonly #directory: string;
   readonly #file: string;
   /** The store's device at the last successful check. */
@@ -27,10 +27,10 @@ export class MountGuard {
   }
 
   /** Returns undefined for a bucket. */
-  static of(url: string, dataDirectory: string, option: "archive" | "fleet"): MountGuard | undefined {
+  static of(url: string, dataDirectory: string, option: "archive" | "fleet"): VolumeGuard | undefined {
     const place = archivePlace(url);
     if (!("directory" in place)) return undefined;
-    return new MountGuard(place.directory, `${resolve(dataDirectory)}/${option}-mount`);
+    return new VolumeGuard(place.directory, `${resolve(dataDirectory)}/${option}-mount`);
   }
 
   /** Records the mount point on a node that does not use the store yet. A hanging file server must not delay it. */

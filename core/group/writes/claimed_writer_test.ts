@@ -27,7 +27,7 @@ async function mounted(): Promise<{ bench: WriterFixture; writer: PageWriter }> 
   return { bench, writer: await waiting };
 }
 
-Deno.test("MountedWriter immediately rejects other writes, naming the holder, until it is closed", async () => {
+Deno.test("ClaimedWriter immediately rejects other writes, naming the holder, until it is closed", async () => {
   const bench = new WriterFixture();
   const before = bench.write("before");
   const waiting = wait(bench);
@@ -58,7 +58,7 @@ Deno.test("MountedWriter immediately rejects other writes, naming the holder, un
   deepStrictEqual(bench.names(1), ["after"]);
 });
 
-Deno.test("MountedWriter ends a mount that is not renewed and rejects its late commit", async () => {
+Deno.test("ClaimedWriter ends a mount that is not renewed and rejects its late commit", async () => {
   const { bench, writer } = await mounted();
   bench.nowMs = HOLD_MS - 1;
   bench.writer.expire(bench.nowMs);
@@ -75,7 +75,7 @@ Deno.test("MountedWriter ends a mount that is not renewed and rejects its late c
   equal(bench.proposed.length, 0);
 });
 
-Deno.test("MountedWriter ends the mount after a commit with an unknown outcome", async () => {
+Deno.test("ClaimedWriter ends the mount after a commit with an unknown outcome", async () => {
   const { bench, writer } = await mounted();
   const { committed } = await writer.commit(writer.index, PAGES, 1_000);
   bench.commit(new NodeError("commit_unknown", "No majority"));

@@ -2,12 +2,12 @@
  * Measures transactions, cold reads and cached reads in a SQLite client. The client mounts a database from a
  * three-node cluster over gRPC.
  *
- *     deno run -A bench/standalone/mounted_bench.ts [--smoke]
+ *     deno run -A bench/standalone/grpsqlite_bench.ts [--smoke]
  *
  * The client comes from the test suite. For each gRPC call, the client waits while another thread makes the
  * call.
  */
-import { MountedSqlite } from "../../tests/grpsqlite/mounted_sqlite.ts";
+import { RemoteSqlite } from "../../tests/grpsqlite/remote_sqlite.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
 
@@ -15,7 +15,7 @@ const ROWS = 20_000;
 const VERSION = 2;
 
 /** Prints the median latency and the number of gRPC calls per statement. */
-async function measure(name: string, mounted: MountedSqlite, statements: readonly string[]): Promise<void> {
+async function measure(name: string, mounted: RemoteSqlite, statements: readonly string[]): Promise<void> {
   const times: number[] = [];
   mounted.calls.length = 0;
   for (const sql of statements) {
@@ -34,7 +34,7 @@ async function measureMounted(count: number): Promise<void> {
   for (const node of [await cluster.leader(), (await cluster.followers())[0]!]) {
     const where = node === await cluster.leader() ? "leader" : "follower";
     const options = { port: node.protocolPort, version: VERSION } as const;
-    using writer = await MountedSqlite.open(where, "rw", options);
+    using writer = await RemoteSqlite.open(where, "rw", options);
     await writer.run(
       `CREATE TABLE t (id INTEGER PRIMARY KEY, text TEXT); WITH RECURSIVE c(x) AS (VALUES (1) UNION ALL SELECT x + 1 FROM c ` +
         `WHERE x < ${ROWS}) INSERT INTO t SELECT x, hex(randomblob(200)) FROM c`,
@@ -42,7 +42,7 @@ async function measureMounted(count: number): Promise<void> {
     const insert = "INSERT INTO t (text) VALUES ('some text')";
     await measure(`transaction, ${where}`, writer, Array(count).fill(insert));
     await writer.close();
-    using reader = await MountedSqlite.open(where, "ro", options);
+    using reader = await RemoteSqlite.open(where, "ro", options);
     const read = (id: number): string => `SELECT text FROM t WHERE id = ${id}`;
     const cold = Array.from({ length: count }, () => read(random.integer(1, ROWS)));
     await measure(`cold read, ${where}`, reader, cold);

@@ -2,7 +2,7 @@ import type { ServiceError } from "@grpc/grpc-js";
 import { GrpcClient } from "./grpc_client.ts";
 import { HEAD_BYTES, type Order, type Report, SHARED_BYTES } from "./sqlite_worker.ts";
 
-export interface MountOptions {
+export interface RemoteOptions {
   readonly port: number;
   /** The version of the protocol and VFS. */
   readonly version: 1 | 2;
@@ -10,7 +10,7 @@ export interface MountOptions {
 }
 
 /** Runs SQLite in a worker, with a VFS that the server cannot distinguish from gRPSQLite's VFS. */
-export class MountedSqlite {
+export class RemoteSqlite {
   /** The names of the gRPC methods called so far. */
   readonly calls: string[] = [];
   readonly #worker = new Worker(new URL("./sqlite_worker.ts", import.meta.url), { type: "module" });
@@ -31,15 +31,15 @@ export class MountedSqlite {
     };
   }
 
-  static async start({ port, version, token = "" }: MountOptions): Promise<MountedSqlite> {
-    const mounted = new MountedSqlite(port);
+  static async start({ port, version, token = "" }: RemoteOptions): Promise<RemoteSqlite> {
+    const mounted = new RemoteSqlite(port);
     const wasm = await Deno.readFile(new URL(import.meta.resolve("wa-sqlite/dist/wa-sqlite.wasm")));
     await mounted.#order({ kind: "start", shared: mounted.#shared, version, token, wasm });
     return mounted;
   }
 
-  static async open(path: string, mode: "ro" | "rw", options: MountOptions): Promise<MountedSqlite> {
-    const mounted = await MountedSqlite.start(options);
+  static async open(path: string, mode: "ro" | "rw", options: RemoteOptions): Promise<RemoteSqlite> {
+    const mounted = await RemoteSqlite.start(options);
     try {
       await mounted.open(path, mode);
       return mounted;

@@ -7,6 +7,7 @@ import { SIDES } from "../../core/mount/mounted_database.ts";
 import type { PageTransaction, RemoteDatabase } from "../../core/mount/remote_database.ts";
 import { HEADER_BYTES, pageCountOf, pageSizeOf, settlePageCount } from "../../core/pages/database_header.ts";
 import { presentToMount } from "../../core/pages/external_mark.ts";
+import { diskFailure } from "./disk_failure.ts";
 import { type Placeholder, statusOf, syncPath } from "./placeholder.ts";
 import { Descriptor } from "./system/descriptor.ts";
 import { checked, Errno, hasErrno, libc, Open, toRaw } from "./system/libc.ts";
@@ -98,7 +99,7 @@ export class LocalImport {
   }
 
   #failure(cause: unknown): Error {
-    return new Error(`Cannot import ${this.#path}: ${messageOf(cause)}`, { cause });
+    return new Error(`Cannot import ${this.#path}: ${diskFailure(cause)}`, { cause });
   }
 }
 

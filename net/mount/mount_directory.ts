@@ -1,4 +1,4 @@
-import { messageOf } from "../../core/base/thrown.ts";
+import { diskFailure } from "./disk_failure.ts";
 import { detachStopped } from "./fuse/mount_point.ts";
 import { Descriptor } from "./system/descriptor.ts";
 import { Errno, errno, hasErrno, libc, Open, toRaw } from "./system/libc.ts";
@@ -39,6 +39,6 @@ function explained<T>(given: string, work: () => T): T {
     return work();
   } catch (cause) {
     const fix = "name the directory that holds the database, which this user must be able to write";
-    throw new Error(`Cannot mount ${given}: ${messageOf(cause)}; ${fix}`, { cause });
+    throw new Error(`Cannot mount ${given}: ${diskFailure(cause, fix)}`, { cause });
   }
 }

@@ -2,7 +2,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Mounts } from "../../core/service/mounts.ts";
 
 export interface ReplicatedFile {
-  /** The file's name in the mount's directory. */
+  /** The file's path in the mount's directory, without `.` or `..`. */
   readonly name: string;
   readonly database: string;
 }

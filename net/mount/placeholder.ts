@@ -1,6 +1,8 @@
-import { existsSync, lstatSync, readdirSync, type Stats } from "node:fs";
+import { existsSync, lstatSync, readdirSync, rmSync, type Stats } from "node:fs";
 import { dirname } from "node:path";
 import { SIDES } from "../../core/mount/mounted_database.ts";
+import { diskFailure } from "./disk_failure.ts";
+import type { ReplicatedFile } from "./mount_options.ts";
 import { Descriptor } from "./system/descriptor.ts";
 import { cString, libc, Open, toRaw } from "./system/libc.ts";
 import { SPILL_NAME } from "./system/spill_file.ts";
@@ -16,7 +18,16 @@ const RECORD_PATTERN = /^walraft-mount-1\.(.+)\.txt$/;
  * empty database. Use this class only before mounting, because the mount hides the directory.
  */
 export class Placeholder {
-  constructor(readonly path: string, readonly database: string) {}
+  readonly path: string;
+  readonly database: string;
+  /** The directories between the mount's directory and the placeholder, starting at the top. */
+  readonly #parents: readonly string[];
+
+  constructor(directory: string, { name, database }: ReplicatedFile) {
+    this.path = `${directory}/${name}`;
+    this.database = database;
+    this.#parents = [...name.matchAll(/\//g)].map(({ index }) => `${directory}/${name.slice(0, index)}`);
+  }
 
   get hasRecord(): boolean {
     return existsSync(this.#recordPath);
@@ -24,6 +35,7 @@ export class Placeholder {
 
   /** Returns the local database that has the name instead, if any. Throws if a mount would hide anything else. */
   inspect(): Stats | undefined {
+    this.#requireRealParents();
     const found = statusOf(this.path);
     if (found?.isFile() && found.size > 0) return found;
     const isOurs = (name: string): boolean => RECORD_PATTERN.test(name) || name === SPILL_NAME;
@@ -48,14 +60,29 @@ export class Placeholder {
 
   create(): void {
     if (this.inspect() !== undefined) throw localDatabaseError(this.path);
-    Deno.mkdirSync(this.path, { recursive: true, mode: 0o755 });
-    syncPath(dirname(this.path));
+    try {
+      for (const parent of this.#parents) if (!existsSync(parent)) createParent(parent);
+      Deno.mkdirSync(this.path, { recursive: true, mode: 0o755 });
+      syncPath(dirname(this.path));
+    } catch (cause) {
+      throw this.#writeFailure(cause);
+    }
   }
 
   /** @param original the local file that the database replaces */
   record(original?: Stats): void {
     this.create();
     if (this.hasRecord) return;
+    try {
+      this.#writeRecord(original);
+    } catch (cause) {
+      // An incomplete record would have the wrong owner and mode.
+      if (this.hasRecord) rmSync(this.#recordPath);
+      throw this.#writeFailure(cause);
+    }
+  }
+
+  #writeRecord(original: Stats | undefined): void {
     const text = `This directory is a placeholder for the walraft database "${this.database}".\n` +
       "It keeps the application from creating an empty database. Start the application with walraft mount.\n";
     Deno.writeTextFileSync(this.#recordPath, text, { createNew: true, mode: 0o644 });
@@ -73,6 +100,23 @@ export class Placeholder {
   openRecord(): Descriptor {
     using directory = this.open();
     return directory.child(this.#recordName, Open.PATH | Open.NOFOLLOW);
+  }
+
+  /** The kernel would follow a link, and bypass the replicated file. */
+  #requireRealParents(): void {
+    for (const parent of this.#parents) {
+      const found = statusOf(parent);
+      if (found === undefined || found.isDirectory()) continue;
+      const problem = found.isSymbolicLink()
+        ? "a symbolic link; use the real path in --replicate, or mount the link's target"
+        : "not a directory; correct --replicate, or move it away";
+      throw new Error(`Cannot mount ${this.path}: ${parent} is ${problem}`);
+    }
+  }
+
+  #writeFailure(cause: unknown): Error {
+    const reason = diskFailure(cause, "let this user write to the directory");
+    return new Error(`Cannot create the placeholder ${this.path}: ${reason}`, { cause });
   }
 
   #requireSameDatabase(): void {
@@ -93,6 +137,14 @@ export class Placeholder {
   get #recordPath(): string {
     return `${this.path}/${this.#recordName}`;
   }
+}
+
+/** An application that runs as the directory's owner must be able to create its journal here. */
+function createParent(path: string): void {
+  Deno.mkdirSync(path);
+  const { uid, gid } = lstatSync(dirname(path));
+  if (libc.geteuid() === 0) Deno.chownSync(path, uid, gid);
+  syncPath(dirname(path));
 }
 
 export function localDatabaseError(path: string): Error {

@@ -18,7 +18,7 @@ import { readProcFile } from "./system/descriptor.ts";
 import { bootTimeMs } from "./system/libc.ts";
 import { disableDebuggerSignal } from "./system/signals.ts";
 import { SpillFile } from "./system/spill_file.ts";
-import { unreplicatedDatabases } from "./unreplicated_databases.ts";
+import { UnreplicatedDatabases } from "./unreplicated_databases.ts";
 
 /** A mount's databases share this much page cache, in addition to the kernel's. */
 const CACHE_BYTES = 32 * 1024 * 1024;
@@ -45,9 +45,12 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
   const files: PlannedFile[] = [];
   for (const file of options.files) files.push(await plan(directory.path, file, options, context));
   if (options.imports) requireImportSource(files);
-  for (const name of unreplicatedDatabases(directory.path, files.map((file) => file.name))) {
-    context.report(`Warning: the SQLite database ${name} is not replicated, because no --replicate names it`);
+  const names = files.map(({ name }) => name);
+  for (const name of names.filter((name) => /[*?[{]/.test(name))) {
+    context.report(`Warning: ${name} is used as a literal file name, because --replicate has no patterns`);
   }
+  const unreplicated = new UnreplicatedDatabases(context.report, bootTimeMs);
+  unreplicated.scan(directory.path, names);
 
   const lease = await waitForLease(directory.path, files, options, context);
   if (lease === undefined) return 0;
@@ -57,7 +60,9 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
     for (const file of files) {
       replicas.push(await openReplica(file, lease, CACHE_BYTES / files.length, context));
     }
-    return context.signal.aborted ? 0 : await serveMount({ directory, replicas, lease }, options, context);
+    return context.signal.aborted
+      ? 0
+      : await serveMount({ directory, replicas, lease, unreplicated }, options, context);
   } finally {
     clearInterval(collecting);
     await lease.release();
@@ -70,7 +75,7 @@ async function plan(
   { imports }: MountOptions,
   context: MountContext,
 ): Promise<PlannedFile> {
-  const placeholder = new Placeholder(`${directory}/${file.name}`, file.database);
+  const placeholder = new Placeholder(directory, file);
   const local = placeholder.inspect();
   if (local?.size === 0) removeEmptyFile(placeholder.path);
   if (!local?.size) {
@@ -172,7 +177,10 @@ async function openReplica(
   if (pendingImport !== undefined) {
     report(`Importing ${placeholder.path} as ${file.database}`);
     await pendingImport.run(remote, signal);
-    report(`Imported ${name}; the original is now ${pendingImport.keptPath}`);
+    report(
+      `Imported ${name}; the original is now ${pendingImport.keptPath}. ` +
+        "Delete it once the application works and the cluster has a backup",
+    );
   }
   if (file.expectsData && remote.pageCount === 0) {
     throw nothingToImport(placeholder, "is empty");

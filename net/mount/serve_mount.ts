@@ -8,6 +8,7 @@ import type { MountDirectory } from "./mount_directory.ts";
 import type { MountContext, MountOptions } from "./mount_options.ts";
 import { SupervisedCommand } from "./supervised_command.ts";
 import { onSignal } from "./system/signals.ts";
+import type { UnreplicatedDatabases } from "./unreplicated_databases.ts";
 
 /** How long the command's other processes may take to stop after it has exited. */
 const EXIT_GRACE_MS = 10_000;
@@ -18,6 +19,7 @@ export interface OwnedMount {
   readonly directory: MountDirectory;
   readonly replicas: readonly Replica[];
   readonly lease: Lease;
+  readonly unreplicated: UnreplicatedDatabases;
 }
 
 /** Mounts the directory and runs the command. When this function ends, both are gone. */
@@ -26,11 +28,17 @@ export async function serveMount(
   options: MountOptions,
   context: MountContext,
 ): Promise<number> {
-  const { directory, replicas, lease } = mount;
+  const { directory, replicas, lease, unreplicated } = mount;
   const current = Deno.cwd();
   const covered = `${current}/`.startsWith(`${directory.path}/`) ? current : undefined;
   const channel = new Channel(attach(directory.path, options.allowsOthers));
-  const files = new FileSystem(new Namespace(directory.descriptor, replicas, channel), channel);
+  const namespace = new Namespace(
+    directory.descriptor,
+    replicas,
+    channel,
+    unreplicated.noteWrite.bind(unreplicated),
+  );
+  const files = new FileSystem(namespace, channel);
   const served = channel.serve((request) => files.handle(request));
   try {
     lease.check();
@@ -51,7 +59,7 @@ export async function serveMount(
       await SupervisedCommand.start(options.command, covered),
       failure,
       lease,
-      context.signal,
+      context,
     );
   } finally {
     channel.stop();
@@ -71,7 +79,7 @@ async function supervise(
   command: SupervisedCommand,
   failure: Promise<Error>,
   lease: Lease,
-  signal: AbortSignal,
+  { signal, report }: MountContext,
 ): Promise<number> {
   const { clock } = lease.ports;
   // The signal arrived before the command could receive it.
@@ -80,11 +88,22 @@ async function supervise(
     if (signal.reason !== "SIGINT" && signal.reason !== "SIGTERM") command.signal("SIGKILL");
   });
   const finished = command.exited.then(async (code) => {
-    await command.stop(clock, EXIT_GRACE_MS);
+    if (await command.stop(clock, EXIT_GRACE_MS) === "killed") {
+      report(
+        `Killed the processes that still ran ${EXIT_GRACE_MS / 1_000} s after the command exited. ` +
+          "If the application needs longer to stop, make it the command, or start it with exec in a shell",
+      );
+    }
     return code;
   });
   const outcome = await Promise.race([failure, finished]);
   if (typeof outcome === "number") return outcome;
-  await command.stop(clock, FAILURE_GRACE_MS);
+  if (await command.stop(clock, FAILURE_GRACE_MS) === "killed") {
+    report(
+      `Killed the command's processes, because they did not stop within ${
+        FAILURE_GRACE_MS / 1_000
+      } s of a failure`,
+    );
+  }
   throw outcome;
 }

@@ -86,13 +86,16 @@ export class SupervisedCommand {
   }
 
   /** Terminates the processes that remain in the group, and kills them after the grace period. */
-  async stop(clock: Pick<Clock, "after" | "nowMs">, graceMs: Milliseconds): Promise<void> {
+  async stop(clock: Pick<Clock, "after" | "nowMs">, graceMs: Milliseconds): Promise<"stopped" | "killed"> {
     if (!this.#isTerminating) this.signal("SIGTERM");
-    await sleepUntil(clock, () => this.#isKilled || libc.kill(-this.#pid, 0) < 0, clock.nowMs() + graceMs);
-    if (this.#isKilled) return;
+    const isGone = (): boolean => this.#isKilled || libc.kill(-this.#pid, 0) < 0;
+    await sleepUntil(clock, isGone, clock.nowMs() + graceMs);
+    if (this.#isKilled) return "stopped";
+    const outcome = isGone() ? "stopped" : "killed";
     this.signal("SIGKILL");
     this.#isKilled = true;
     libc.kill(this.#watchdog, constants.signals.SIGKILL);
+    return outcome;
   }
 
   #reap(): void {

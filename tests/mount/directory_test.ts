@@ -3,7 +3,7 @@ import { match, ok, rejects, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { insertRows, script, ShellConnection, sqlite } from "./connections.ts";
-import { lacksFuse, MountProcess, type MountSettings } from "./mount_process.ts";
+import { lacksFuse, MOUNT_LAUNCHER, MountProcess, type MountSettings } from "./mount_process.ts";
 
 const ignore = await lacksFuse();
 const IMPORT = { args: ["--import"] };
@@ -24,6 +24,12 @@ f = open("1", "r+"); fcntl.lockf(f, fcntl.LOCK_EX); r, w = os.pipe()
 if os.fork(): os.read(r, 1); f.close(); os.wait(); exit()
 signal.signal(signal.SIGALRM, lambda *_: os.write(w, b"x")); signal.setitimer(0, 0.05)
 fcntl.lockf(f, fcntl.LOCK_EX); print("granted")'
+  mkfifo gone; exec 4<>gone; rm gone; chmod 600 /dev/fd/4; echo piped >&4; head -n 1 <&4
+  python3 -c 'import os
+os.mkdir("d"); os.symlink("1", "l"); os.mkfifo("p"); os.system("echo text >f; echo old >r; echo >new")
+files = [os.open(name, os.O_PATH | os.O_NOFOLLOW) for name in "dlpfr"]
+os.rmdir("d"); os.system("rm l p f; mv new r")
+print([(s.st_mode, s.st_nlink) for s in map(os.fstat, files + [4])], os.fstat(files[3]).st_size)'
   find . ! -type d -printf '%p %y %m %n %s\\n' | sort`;
 
 async function failureOf(cluster: ProcessCluster, database: string, settings: MountSettings = {}) {
@@ -77,6 +83,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       }
       strictEqual(await mount.stored("SELECT sum(x) FROM t"), "500500");
       strictEqual(Deno.statSync(file).mode! & 0o777, 0o600);
+      match(mount.log, /app.db.before-walraft.*Delete it/);
     }
   },
   async "a local database is never hidden, and never replaces or marks the cluster's"(cluster) {
@@ -106,12 +113,54 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await using _mount = await MountProcess.start(cluster, "corrupt", IMPORT);
     strictEqual(await sqlite(file, "SELECT count(*) FROM t"), "20");
   },
-  async "a database that no --replicate names causes a warning"(cluster) {
+  async "a database that no --replicate names causes one warning, at startup or when it is written"(cluster) {
     const file = localFile(cluster, "misspelled");
-    for (const path of [file, `${file}3`]) await sqlite(path, "CREATE TABLE t (x)");
-    Deno.writeTextFileSync(`${file}.txt`, "text");
+    await script(
+      `${cluster.directory}/misspelled`,
+      `echo text >app.db.txt; mkdir -p é/b; sqlite3 app.db 'CREATE TABLE t (x)'
+      for name in app.db3 é/read é/off é/wal; do cp app.db $name; done; sqlite3 é/wal 'PRAGMA journal_mode = wal'`,
+    );
     await using mount = await MountProcess.start(cluster, "misspelled", IMPORT);
-    strictEqual(mount.log.match(/(?<=SQLite database )\S+/g)?.join(), "app.db3");
+    const warned = () => mount.log.match(/(?<=SQLite database )\S+/g)?.join(" ");
+    strictEqual(warned(), "app.db3");
+    await using open = new ShellConnection(`${mount.directory}/é/wal`);
+    await open.run("INSERT INTO t VALUES (1)");
+    await script(
+      mount.directory,
+      `sqlite3 é/read 'SELECT * FROM t'; echo more >>app.db.txt; echo text >text-wal; echo text >text-journal
+      for name in ${file} app.db3 é/b/new; do sqlite3 $name 'CREATE TABLE u (x); DROP TABLE u'; done
+      printf x | dd of=é/off bs=1 seek=5000 conv=notrunc; cp é/read copy
+      printf '\\331\\325\\5\\371\\40\\241\\143\\327' >encrypted-journal`,
+    );
+    await mount.logged(/database encrypted /);
+    strictEqual(warned(), "app.db3 é/wal é/b/new é/off copy encrypted");
+  },
+  async "a database can be in a subdirectory, whose name is then fixed"(cluster) {
+    const settings = { name: "state/é/app.db" };
+    await using mount = await MountProcess.start(cluster, "nested", settings);
+    await sqlite(mount.file, "PRAGMA journal_mode = wal; CREATE TABLE t AS SELECT 7 AS x");
+    strictEqual(await mount.stored("SELECT x FROM t"), "7");
+    await script(mount.directory, "mkdir state/other; touch app.db state/app.db; mv state/other other");
+    for (const change of ["mv state moved", "mv state/é other", "mv -T other state/é", "rmdir state/é"]) {
+      await rejects(script(mount.directory, change), /Operation not permitted/);
+    }
+    await mount.logged(/Cannot rename state\/é: it contains the replicated database state\/é\/app.db/);
+    strictEqual(
+      await script(mount.directory, "ls -p state state/é"),
+      "state:\napp.db\né/\n\nstate/é:\napp.db",
+    );
+    await mount.stop();
+    ok(!/Warning/.test(mount.log), mount.log);
+    await rejects(sqlite(mount.file, "SELECT x FROM t"), /unable to open/);
+    await script(mount.directory, "mv state other; ln -s other/state state");
+    match(await failureOf(cluster, "nested", settings), /nested\/state is a symbolic link/);
+  },
+  async "a transaction can write two local databases that are attached to a replicated one"(cluster) {
+    await using mount = await MountProcess.start(cluster, "attached", { name: "app?.db" });
+    match(mount.log, /Warning: app\?.db is used as a literal file name/);
+    const attach = ["a", "b"].map((name) => `ATTACH '${mount.directory}/${name}.db' AS ${name}; `).join("");
+    const write = "BEGIN; CREATE TABLE a.t AS SELECT 1 AS x; CREATE TABLE b.t AS SELECT 2 AS y; COMMIT";
+    strictEqual(await sqlite(mount.file, `${attach}${write}; SELECT x, y FROM a.t, b.t`), "1|2");
   },
   async "an interrupted import starts no standby, and finishes only if the file is unchanged"(cluster) {
     const file = localFile(cluster, "again");
@@ -164,6 +213,31 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
 Deno.test("mount: the directory and the command", { ignore }, async (t) => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
   for (const [name, run] of Object.entries(CASES)) await t.step(name, () => run(cluster));
+  await t.step({
+    name: "a full disk is explained, and a volume inside the directory reports its own size",
+    ignore: Deno.uid() !== 0,
+    async fn() {
+      const launch = (setup: string) => [
+        ...["unshare", "--mount", "sh", "-ec", `cd "$0"; ${setup}; exec "$@"`, cluster.directory],
+        ...MOUNT_LAUNCHER,
+      ];
+      await script(cluster.directory, "mkdir -p volumes/small");
+      const volume = "mount -t tmpfs -o size=8k tmpfs volumes/small";
+      const full = {
+        directory: "volumes/small",
+        launcher: launch(`${volume}; fallocate -l 8k volumes/small/f`),
+      };
+      match(await failureOf(cluster, "full", full), /placeholder.*No space left on device; free some space/);
+      const args = ["--", "stat", "-fc", "blocks=%b", "volumes/small", "volumes/small/app.db"];
+      const mount = new MountProcess(cluster, "volumes", {
+        name: "small/app.db",
+        launcher: launch(volume),
+        args,
+      });
+      strictEqual(await mount.ended, 0, mount.log);
+      match(mount.log, /(blocks=2\n){2}/);
+    },
+  });
   await t.step({
     name: "other users need --allow-other, and then the files' permissions",
     ignore: Deno.uid() !== 0,

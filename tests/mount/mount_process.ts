@@ -8,6 +8,8 @@ import { isMissing, skipsTests } from "../support/installed_program.ts";
 import type { Fault } from "./faulty_mount.ts";
 
 const FAULTY_PROGRAM = fileURLToPath(new URL("faulty_mount.ts", import.meta.url));
+const RUN = [Deno.execPath(), "run", ...PERMISSIONS, V8_FLAGS, "--allow-ffi"];
+export const MOUNT_LAUNCHER = [...RUN, PRESENT_PROGRAM];
 
 /** Whether to skip the tests that need a real mount. */
 export async function lacksFuse() {
@@ -20,6 +22,8 @@ export async function lacksFuse() {
 export interface MountSettings {
   /** The directory's name next to the nodes' directories. The default is the database's name. */
   readonly directory?: string;
+  /** The replicated file's path in the directory. The default is `app.db`. */
+  readonly name?: string;
   readonly args?: readonly string[];
   readonly env?: Record<string, string>;
   readonly cwd?: string;
@@ -28,15 +32,14 @@ export interface MountSettings {
   readonly launcher?: readonly string[];
 }
 
-/** A mount that replicates `app.db`. */
+/** A mount that replicates one file. */
 export class MountProcess {
   readonly directory: string;
   readonly file: string;
   readonly pid: number;
-  /** The exit code. It resolves once the command's processes have also closed their output. */
-  readonly ended: Promise<number>;
   log = "";
   readonly #child: Deno.ChildProcess;
+  readonly #code: Promise<number>;
   #hasExited = false;
   #hasEnded = false;
 
@@ -48,18 +51,18 @@ export class MountProcess {
 
   constructor(readonly cluster: ProcessCluster, readonly database: string, settings: MountSettings = {}) {
     this.directory = `${cluster.directory}/${settings.directory ?? database}`;
-    this.file = `${this.directory}/app.db`;
+    const { name = "app.db" } = settings;
+    this.file = `${this.directory}/${name}`;
     this.fault = "";
-    const entry = settings.isFaulty ? FAULTY_PROGRAM : PRESENT_PROGRAM;
     const [program, ...leading] = settings.launcher ??
-      [Deno.execPath(), "run", ...PERMISSIONS, V8_FLAGS, "--allow-ffi", entry];
+      (settings.isFaulty ? [...RUN, FAULTY_PROGRAM] : MOUNT_LAUNCHER);
     const urls = cluster.nodes.map(({ url }) => url).join();
     this.#child = new Deno.Command(program!, {
       args: [
         ...leading,
         "mount",
         this.directory,
-        `--replicate=app.db=${database}`,
+        `--replicate=${name}=${database}`,
         `--url=${urls}`,
         ...settings.args ?? [],
       ],
@@ -70,7 +73,15 @@ export class MountProcess {
       stderr: "piped",
     }).spawn();
     this.pid = this.#child.pid;
-    this.ended = this.#watch();
+    this.#code = this.#watch();
+  }
+
+  /** The exit code, once the command's processes have also closed their output. A mount that hangs is killed. */
+  get ended(): Promise<number> {
+    return eventually("the mount ends", () => Promise.resolve(this.#hasEnded)).then(() => this.#code, () => {
+      this.signal("SIGKILL");
+      fail(`The mount did not end:\n${this.log}`);
+    });
   }
 
   set fault(fault: Fault) {

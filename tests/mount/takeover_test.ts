@@ -51,7 +51,7 @@ Deno.test("mount: one owner has every commit", { ignore }, async (t) => {
     const failures = [rejects(reader.run("SELECT x FROM t")), rejects(connection.run("COMMIT"))];
     first.signal("SIGCONT");
     strictEqual(await first.ended, 1);
-    match(first.log, /The lease was not renewed/);
+    match(first.log, /Killed the command's processes.*The lease was not renewed/s);
     await Promise.all(failures);
   });
 

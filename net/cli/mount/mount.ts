@@ -14,7 +14,8 @@ export const MOUNT = clientCommand({
       kind: "texts",
       name: "replicate",
       value: "NAME=DATABASE",
-      help: "store the directory's file NAME in the cluster as DATABASE; can be repeated",
+      help:
+        "store the directory's file NAME, such as state/app.db, in the cluster as DATABASE; can be repeated",
     },
     {
       kind: "boolean",
@@ -46,7 +47,7 @@ rejects SQL writes to it until an administrator clears the mark.`,
   endsBySignal: true,
   read: (given, reader) => ({
     directory: given.directory,
-    files: readFiles(given.replicate),
+    files: readFiles(given.directory, given.replicate),
     command: reader.allWords.slice(1),
     imports: given.import,
     allowsOthers: given.allowOther,
@@ -54,12 +55,12 @@ rejects SQL writes to it until an administrator clears the mark.`,
   run: async (options, context) => (await import("./start_mount.ts")).startMount(options, context),
 });
 
-function readFiles(values: readonly string[]): ReplicatedFile[] {
+function readFiles(directory: string, values: readonly string[]): ReplicatedFile[] {
   if (values.length === 0) throw new UsageError("Name a file to replicate, as in --replicate data.db=shop");
   const files: ReplicatedFile[] = [];
   for (const value of values) {
     const [, name = "", database = ""] = /^(.+)=([^=]+)$/.exec(value) ?? [];
-    const problem = problemOf({ name, database }, files);
+    const problem = problemOf({ name, database }, files, directory);
     if (problem !== undefined) {
       throw new UsageError(`Cannot use ${JSON.stringify(value)} for --replicate: ${problem}`);
     }
@@ -71,10 +72,14 @@ function readFiles(values: readonly string[]): ReplicatedFile[] {
 function problemOf(
   { name, database }: ReplicatedFile,
   others: readonly ReplicatedFile[],
+  directory: string,
 ): string | undefined {
   if (name === "") return "it must be NAME=DATABASE, such as data.db=shop";
-  if (/\/|^\.\.?$/.test(name)) {
-    return "NAME must be a file name without a path; mount the directory that contains it";
+  if (name.split("/").some((part) => /^\.{0,2}$/.test(part))) {
+    return 'NAME must be a relative path inside the directory without "." or "..", such as state/app.db';
+  }
+  if (name.includes("*") && isMissing(`${directory}/${name}`)) {
+    return "NAME cannot be a pattern; repeat --replicate for each database";
   }
   if (/-(journal|wal|shm)$/.test(name)) {
     return "name only the database file, which includes its journal and WAL";
@@ -82,5 +87,22 @@ function problemOf(
   if (others.some((other) => other.name === name || other.database === database)) {
     return "each file and each database can be named only once";
   }
+  if (others.some((other) => isBelow(name, other.name) || isBelow(other.name, name))) {
+    return "one path cannot be both a database and the directory of another";
+  }
   return undefined;
+}
+
+/** An existing file or placeholder shows that the name is literal. A killed mount fails with another error. */
+function isMissing(path: string): boolean {
+  try {
+    Deno.lstatSync(path);
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound;
+  }
+}
+
+function isBelow(path: string, file: string): boolean {
+  return path.startsWith(file) && /^(-journal|-wal|-shm)?\//.test(path.slice(file.length));
 }

@@ -15,12 +15,31 @@ Deno.test("mount: leaves everything after -- to the command", () => {
   deepStrictEqual([directory, imports, command.join(" ")], ["a:1", false, "app --import :1 b:2 -- -h"]);
 });
 
+Deno.test("mount: accepts paths, and an asterisk in the name of an existing file", () => {
+  const directory = Deno.makeTempDirSync();
+  try {
+    Deno.mkdirSync(`${directory}/a*`);
+    const { files } = parse(
+      `${directory} --replicate a*=w --replicate a=x --replicate ab/c=y --replicate b/c?=z`,
+    );
+    deepStrictEqual(files.map(({ name }) => name), ["a*", "a", "ab/c", "b/c?"]);
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
+});
+
 Deno.test("mount: rejects a command line whose meaning is unclear", () => {
   const cases = {
     "dir": /Name a file to replicate/,
     "dir --replicate a.db": /must be NAME=DATABASE/,
-    "dir --replicate dir/a.db=a": /without a path/,
-    "dir --replicate ..=a": /without a path/,
+    "dir --replicate /dir/a.db=a": /relative path inside the directory/,
+    "dir --replicate a/../../b=a": /relative path inside the directory/,
+    "dir --replicate ./a=a": /relative path inside the directory/,
+    "dir --replicate a/=a": /relative path inside the directory/,
+    "dir --replicate *.db=a": /cannot be a pattern/,
+    "dir --replicate */a.db=a": /cannot be a pattern/,
+    "dir --replicate a=x --replicate a/b=y": /both a database and the directory/,
+    "dir --replicate a-wal/b=x --replicate a=y": /both a database and the directory/,
     "dir --replicate a.db-wal=a": /only the database file/,
     "dir --replicate a=x --replicate b=x": /only once/,
     "dir --replicate a=x --replicate a=y": /only once/,

@@ -39,7 +39,7 @@ export class FileSystem {
       case Op.init:
         return initReply();
       case Op.statfs:
-        return fileSystemReply(this.#names.root.use((root) => root.fileSystem()));
+        return fileSystemReply(this.#names.fileSystem(request.inode));
       case Op.interrupt:
         return this.#locks.interrupt(request.u64(0));
       case Op.forget:

@@ -1,4 +1,5 @@
 import { RangeLocks } from "../../../core/mount/range_locks.ts";
+import { HEADER_BYTES } from "../../../core/pages/database_header.ts";
 import { Caching } from "../fuse/replies.ts";
 import { type AttributeChanges, TRANSFER_BYTES_MAX } from "../fuse/request.ts";
 import { Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
@@ -7,6 +8,7 @@ import {
   checked,
   cString,
   Errno,
+  fromRaw,
   hasErrno,
   libc,
   Open,
@@ -17,6 +19,12 @@ import type { Inode, OpenFile } from "./inode.ts";
 
 /** Reads are answered immediately, so they can share a buffer. */
 const READ_BUFFER = new Uint8Array(TRANSFER_BYTES_MAX);
+
+/** A path has at most 4,096 bytes. Only a directory that is bound below itself has more parents. */
+const DEPTH_MAX = 2_048;
+
+/** Receives the first bytes of a file that was written. `pathOf` returns undefined if the file is deleted. */
+export type WriteObserver = (header: Uint8Array, pathOf: () => string | undefined) => void;
 
 /** A name in a directory. */
 export interface Link {
@@ -44,8 +52,13 @@ export class LocalInode implements Inode {
   links: Link[] = [];
   /** They reach the file even after it is deleted. The root has one for as long as it is mounted. */
   readonly descriptors: Set<Descriptor> = new Set();
+  /** The attributes after its last name was removed. A FIFO or an `O_PATH` file is open without a descriptor here. */
+  lastStatus: FileStatus | undefined;
+  readonly #onWrite: WriteObserver;
 
-  constructor(readonly id: number, readonly identity: string) {}
+  constructor(readonly id: number, readonly identity: string, onWrite: WriteObserver) {
+    this.#onWrite = onWrite;
+  }
 
   /** Calls `work` with a descriptor. No symbolic link is followed, so the mount never leaves its directory. */
   use<T>(work: (file: Descriptor) => T): T {
@@ -59,11 +72,17 @@ export class LocalInode implements Inode {
   }
 
   status(): FileStatus {
-    return this.use((file) => file.status());
+    return this.#deletedStatus ?? this.use((file) => file.status());
   }
 
   change(changes: AttributeChanges, opened: OpenFile | undefined): void {
     const { size, times } = changes;
+    const deleted = this.#deletedStatus;
+    if (deleted !== undefined && size === undefined && times === undefined) {
+      const { uid = deleted.uid, gid = deleted.gid, mode = deleted.mode } = changes;
+      this.lastStatus = { ...deleted, uid, gid, mode: deleted.mode & Mode.TYPE | mode };
+      return;
+    }
     this.use((file) => {
       changeAccess(file, changes);
       if (size !== undefined && opened !== undefined) opened.truncate(size);
@@ -81,10 +100,15 @@ export class LocalInode implements Inode {
   adopt(file: Descriptor): OpenFile {
     const caching = this.descriptors.size === 0 ? Caching.fresh : Caching.kept;
     this.descriptors.add(file);
+    let isWritten = false;
     return {
       caching,
       read: (at, length) => READ_BUFFER.subarray(0, file.readAt(READ_BUFFER.subarray(0, length), at)),
-      write: (at, bytes) => file.writeAt(bytes, at),
+      write: (at, bytes) => {
+        file.writeAt(bytes, at);
+        if (at === 0 || !isWritten) this.#onWrite(at === 0 ? bytes : headerOf(file), () => pathOf(this));
+        isWritten = true;
+      },
       truncate: (size) => file.truncate(size),
       allocate: (at, length, mode) =>
         void checked(libc.fallocate(file.number, mode, BigInt(at), BigInt(length))),
@@ -95,6 +119,29 @@ export class LocalInode implements Inode {
       },
     };
   }
+
+  get #deletedStatus(): FileStatus | undefined {
+    return this.descriptors.size === 0 ? this.lastStatus : undefined;
+  }
+}
+
+/** Returns zeros if the file is open only for writing, which SQLite never does. */
+function headerOf(file: Descriptor): Uint8Array {
+  const header = new Uint8Array(HEADER_BYTES);
+  libc.pread(file.number, header, BigInt(HEADER_BYTES), 0n);
+  return header;
+}
+
+function pathOf(inode: LocalInode): string | undefined {
+  const names: RawText[] = [];
+  for (
+    let link = inode.links[0];
+    link !== undefined && names.length < DEPTH_MAX;
+    link = link.parent.links[0]
+  ) {
+    names.unshift(link.name);
+  }
+  return names.length === 0 ? undefined : fromRaw(names.join("/"));
 }
 
 function openLink({ parent, name }: Link): Descriptor | undefined {

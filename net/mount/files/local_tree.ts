@@ -1,7 +1,7 @@
 import type { Caller } from "../fuse/request.ts";
 import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
 import { At, checked, cString, Errno, hasErrno, libc, Open, type RawText, Syscall } from "../system/libc.ts";
-import { identityOf, type Link, LocalInode } from "./local_inode.ts";
+import { identityOf, type Link, LocalInode, type WriteObserver } from "./local_inode.ts";
 
 const RENAME_EXCHANGE = 2;
 const SET_ID_BITS = 0o6000;
@@ -9,13 +9,13 @@ const SET_ID_BITS = 0o6000;
 /** The names on the local disk, and the inodes that they lead to. */
 export class LocalTree {
   readonly root: LocalInode;
-  readonly #newId: () => number;
+  readonly #newInode: (identity: string) => LocalInode;
   /** Hard links share an inode, so that they also share the kernel's cache and their locks. */
   readonly #byIdentity = new Map<string, LocalInode>();
 
-  constructor(directory: Descriptor, newId: () => number) {
-    this.#newId = newId;
-    this.root = new LocalInode(newId(), identityOf(directory.status()));
+  constructor(directory: Descriptor, newId: () => number, onWrite: WriteObserver) {
+    this.#newInode = (identity) => new LocalInode(newId(), identity, onWrite);
+    this.root = this.#newInode(identityOf(directory.status()));
     this.root.descriptors.add(directory);
   }
 
@@ -23,10 +23,9 @@ export class LocalTree {
     const status = statusOf(link);
     if (status === undefined) return undefined;
     const identity = identityOf(status);
-    const inode = this.#byIdentity.get(identity) ?? new LocalInode(this.#newId(), identity);
+    const inode = this.#byIdentity.get(identity) ?? this.#newInode(identity);
     this.#byIdentity.set(identity, inode);
-    const isDirectory = (status.mode & Mode.TYPE) === Mode.DIRECTORY;
-    inode.links = isDirectory ? [link] : [link, ...without(inode.links, link)];
+    inode.links = isDirectory(status) ? [link] : [link, ...without(inode.links, link)];
     return inode;
   }
 
@@ -67,15 +66,15 @@ export class LocalTree {
 
   /** @param flags as for `unlinkat` */
   remove(link: Link, flags: number): void {
-    const inode = this.#known(link);
+    const status = statusOf(link);
     link.parent.use(({ number }) => checked(libc.unlinkat(number, cString(link.name), flags)));
-    this.#relink(inode, link, undefined);
+    this.#relink(status, link, undefined);
   }
 
   /** @param flags as for `renameat2` */
   rename(from: Link, to: Link, flags: number): void {
-    const moved = this.#known(from);
-    const replaced = this.#known(to);
+    const moved = statusOf(from);
+    const replaced = statusOf(to);
     from.parent.use((source) =>
       to.parent.use((target) =>
         checked(libc.renameat2(source.number, cString(from.name), target.number, cString(to.name), flags))
@@ -85,18 +84,21 @@ export class LocalTree {
     this.#relink(moved, from, to);
   }
 
-  #known(link: Link): LocalInode | undefined {
-    const status = statusOf(link);
-    return status && this.#byIdentity.get(identityOf(status));
-  }
-
-  #relink(inode: LocalInode | undefined, from: Link, to: Link | undefined): void {
-    if (inode === undefined) return;
+  /** @param status the attributes of `from` before the change */
+  #relink(status: FileStatus | undefined, from: Link, to: Link | undefined): void {
+    const inode = status && this.#byIdentity.get(identityOf(status));
+    if (status === undefined || inode === undefined) return;
     inode.links = without(inode.links, from);
     if (to !== undefined) inode.links.unshift(to);
+    if (inode.links.length > 0) return;
+    inode.lastStatus = { ...status, links: isDirectory(status) ? 0 : status.links - 1 };
     // The disk may give its number to a new file.
-    if (inode.links.length === 0) this.forget(inode);
+    this.forget(inode);
   }
+}
+
+function isDirectory({ mode }: FileStatus): boolean {
+  return (mode & Mode.TYPE) === Mode.DIRECTORY;
 }
 
 function without(links: readonly Link[], { parent, name }: Link): Link[] {

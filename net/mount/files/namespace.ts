@@ -1,46 +1,55 @@
+import { basename } from "node:path";
 import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
-import { SUPER_JOURNAL_REJECTION } from "../../../core/mount/journal_file.ts";
 import { SIDES } from "../../../core/mount/mounted_database.ts";
 import { NotPermitted } from "../../../core/mount/side_file.ts";
 import type { Channel } from "../fuse/channel.ts";
 import { ABSENT_REPLY, entryReply, type Words } from "../fuse/replies.ts";
 import type { Caller } from "../fuse/request.ts";
-import { type Descriptor, type DirectoryEntry, Mode } from "../system/descriptor.ts";
+import type { Descriptor, DirectoryEntry } from "../system/descriptor.ts";
 import { Errno, type RawText, SystemError, toRaw } from "../system/libc.ts";
 import type { Inode, OpenFile } from "./inode.ts";
-import { type Link, LocalInode } from "./local_inode.ts";
+import { type Link, LocalInode, type WriteObserver } from "./local_inode.ts";
 import { LocalTree } from "./local_tree.ts";
 import { type Replica, ReplicatedInode, ReplicatedName } from "./replicated_inode.ts";
 
-const SUPER_JOURNAL_SUFFIX = /-mj[0-9A-F]{9}$/;
 const FIXED_NAME =
   "the name belongs to a replicated database; change the database with SQL or SQLite's .restore " +
   "command, or stop the mount and use walraft restore";
 
-/** The mount's names: the replicated ones in its top directory, and the local disk's everywhere else. */
+/** A local directory on the path to a replicated file. */
+interface Parent {
+  readonly inode: LocalInode;
+  readonly path: string;
+  readonly replica: Replica;
+}
+
+/** The mount's names: those of the replicated databases, and the local disk's everywhere else. */
 export class Namespace {
   readonly #local: LocalTree;
   readonly #channel: Pick<Channel, "store">;
-  readonly #replicated = new Map<RawText, ReplicatedName>();
+  /** For each directory, the names that cannot be renamed or replaced. */
+  readonly #fixed = new Map<LocalInode, Map<RawText, ReplicatedName | Parent>>();
   /** The inodes that the kernel knows, with the number of replies that it has yet to forget. */
   readonly #known = new Map<number, { inode: LocalInode | ReplicatedInode; count: number }>();
   #lastId = 0;
 
-  constructor(directory: Descriptor, replicas: readonly Replica[], channel: Pick<Channel, "store">) {
+  constructor(
+    directory: Descriptor,
+    replicas: readonly Replica[],
+    channel: Pick<Channel, "store">,
+    onWrite: WriteObserver,
+  ) {
     this.#channel = channel;
-    this.#local = new LocalTree(directory, () => ++this.#lastId);
-    this.#known.set(this.root.id, { inode: this.root, count: Infinity });
+    this.#local = new LocalTree(directory, () => ++this.#lastId, onWrite);
+    this.#keep(this.#local.root);
     for (const replica of replicas) {
+      const names = this.#fixed.get(this.#fixParents(replica))!;
       const own = new ReplicatedName(replica, undefined);
       own.inode = new ReplicatedInode(++this.#lastId, own, replica.database);
       for (const name of [own, ...SIDES.map((side) => new ReplicatedName(replica, side))]) {
-        this.#replicated.set(toRaw(name.text), name);
+        names.set(toRaw(basename(name.text)), name);
       }
     }
-  }
-
-  get root(): LocalInode {
-    return this.#local.root;
   }
 
   inode(id: number): Inode {
@@ -56,8 +65,16 @@ export class Namespace {
     return inode as LocalInode;
   }
 
+  /** Describes the disk that holds a file, which may be a volume below the directory. */
+  fileSystem(id: number): BigUint64Array {
+    const inode = this.#known.get(id)?.inode;
+    if (inode instanceof ReplicatedInode) return inode.name.replica.access.fileSystem();
+    const local = inode?.links.length ? inode : this.#local.root;
+    return local.use((file) => file.fileSystem());
+  }
+
   lookup(link: Link): Words {
-    const name = this.#replicatedAt(link);
+    const name = this.#fixedAt(link);
     const inode = name === undefined ? this.#local.find(link) : name.inode;
     return inode === undefined ? ABSENT_REPLY : this.#entry(inode);
   }
@@ -79,8 +96,6 @@ export class Namespace {
       const inode = name.inode ?? this.#createSide(name);
       return { file: inode.open(), entry: this.#entry(inode) };
     }
-    this.#replicatedAt({ ...link, name: link.name.replace(SUPER_JOURNAL_SUFFIX, "") })
-      ?.fail("commit to", new NotPermitted(SUPER_JOURNAL_REJECTION));
     const descriptor = this.#local.create(link, caller, mode, flags);
     const inode = this.#local.find(link);
     if (inode !== undefined) return { file: inode.adopt(descriptor), entry: this.#entry(inode) };
@@ -97,9 +112,11 @@ export class Namespace {
 
   remove(link: Link, flags: number): MaybePromise<void> {
     const name = this.#replicatedAt(link);
-    if (name === undefined) return this.#local.remove(link, flags);
+    if (name?.side === undefined) {
+      this.#requireLocal(link, "delete");
+      return this.#local.remove(link, flags);
+    }
     const { side, replica } = name;
-    if (side === undefined) return name.fail("delete", new NotPermitted(FIXED_NAME));
     return andThen(name.guard("delete", () => replica.database.remove(side)), () => {
       name.inode = undefined;
     });
@@ -113,12 +130,38 @@ export class Namespace {
 
   list(directory: LocalInode): DirectoryEntry[] {
     const local = directory.use((descriptor) => descriptor.list());
-    if (directory !== this.root) return local;
-    const entries = local.filter(({ name }) => !this.#replicated.has(name));
-    for (const [name, { inode }] of this.#replicated) {
-      if (inode !== undefined) entries.push({ name, inode: inode.status().inode, type: Mode.FILE >> 12 });
+    const fixed = this.#fixed.get(directory);
+    if (fixed === undefined) return local;
+    const entries = local.filter(({ name }) => !fixed.has(name));
+    for (const [name, { inode }] of fixed) {
+      const status = inode?.status();
+      if (status !== undefined) entries.push({ name, inode: status.inode, type: status.mode >> 12 });
     }
     return entries;
+  }
+
+  /** Returns the directory that contains the replica's file. */
+  #fixParents(replica: Replica): LocalInode {
+    let parent = this.#local.root;
+    const parts = replica.name.split("/").slice(0, -1);
+    for (const [i, part] of parts.entries()) {
+      const name = toRaw(part);
+      const path = parts.slice(0, i + 1).join("/");
+      const inode = this.#local.find({ parent, name });
+      if (inode === undefined) {
+        throw new Error(`Cannot mount ${replica.name}: ${path} was just removed; try again`);
+      }
+      this.#fixed.get(parent)!.set(name, { inode, path, replica });
+      parent = this.#keep(inode);
+    }
+    return parent;
+  }
+
+  /** Keeps a directory's inode even if the kernel forgets it, because the fixed names belong to that object. */
+  #keep(inode: LocalInode): LocalInode {
+    this.#known.set(inode.id, { inode, count: Infinity });
+    if (!this.#fixed.has(inode)) this.#fixed.set(inode, new Map());
+    return inode;
   }
 
   #createSide(name: ReplicatedName): ReplicatedInode {
@@ -132,12 +175,24 @@ export class Namespace {
     }
   }
 
-  #replicatedAt({ parent, name }: Link): ReplicatedName | undefined {
-    return parent === this.root ? this.#replicated.get(name) : undefined;
+  #fixedAt({ parent, name }: Link): ReplicatedName | Parent | undefined {
+    return this.#fixed.get(parent)?.get(name);
+  }
+
+  #replicatedAt(link: Link): ReplicatedName | undefined {
+    const name = this.#fixedAt(link);
+    return name instanceof ReplicatedName ? name : undefined;
   }
 
   #requireLocal(link: Link, verb: string): void {
-    this.#replicatedAt(link)?.fail(verb, new NotPermitted(FIXED_NAME));
+    const name = this.#fixedAt(link);
+    if (name === undefined) return;
+    if (name instanceof ReplicatedName) return name.fail(verb, new NotPermitted(FIXED_NAME));
+    const { path, replica } = name;
+    replica.report(
+      `Cannot ${verb} ${path}: it contains the replicated database ${replica.name}; stop the mount first`,
+    );
+    throw new SystemError(Errno.PERM);
   }
 
   #entry(inode: LocalInode | ReplicatedInode): Words {

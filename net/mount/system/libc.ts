@@ -144,6 +144,10 @@ export function toRaw(text: string): RawText {
   return Buffer.from(text).toString("latin1");
 }
 
+export function fromRaw(raw: RawText): string {
+  return Buffer.from(raw, "latin1").toString();
+}
+
 export function cString(raw: RawText): Uint8Array<ArrayBuffer> {
   return Buffer.from(`${raw}\0`, "latin1");
 }

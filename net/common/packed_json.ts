@@ -5,6 +5,7 @@
 import { decodeBytes, encodeBytes } from "../../core/base/base64.ts";
 import { type JsonFields, tagName, validTag } from "../../core/base/json/json_tags.ts";
 import { warnOnce } from "./warn_once.ts";
+import { dateJson, plainDate } from "./plain_date.ts";
 
 /**
  * Built-in classes that cannot be serialized, because their data is not in enumerable properties. Each entry
@@ -77,11 +78,13 @@ function packObject(value: object, at: Position): unknown {
   const isInstance = prototype !== Object.prototype && prototype !== null;
   const kind = isInstance ? kindOf(value) : "Object";
   if (kind === "Uint8Array") return { base64: encodeBytes(value as Uint8Array) };
-  if (kind === "Date" && Number.isNaN(Number(value))) {
-    throw unsupported(at, "an invalid Date", "use a valid date or null");
-  }
+  const date = isInstance ? plainDate(value) : undefined;
+  if (Number.isNaN(date?.getTime())) throw unsupported(at, "an invalid Date", "use a valid date or null");
   const { toJSON } = value as { toJSON?: unknown };
-  if (typeof toJSON === "function") return packAt(toJSON.call(value), at);
+  if (typeof toJSON === "function") {
+    const json: unknown = toJSON.call(value);
+    return packAt(date === undefined ? json : dateJson(json, date), at);
+  }
   const advice = isInstance ? adviceFor(value, kind, prototype) : undefined;
   if (advice !== undefined) {
     throw unsupported(at, `an instance of ${value.constructor?.name || kind}`, advice);

@@ -2,17 +2,19 @@
 import type { JobOptions } from "../procedures/procedure_types.ts";
 import { knownOptions } from "../values/option_checks.ts";
 import { invalidArgument } from "../walraft_error.ts";
+import { plainDate } from "../../common/plain_date.ts";
 
 /** @throws WalraftError invalid_argument */
 export function toJobInput(name: string, data: unknown, options: JobOptions): object {
   knownOptions("jobs.add", options, ["priority", "delayMs", "runAt", "retries", "unique"]);
   const { priority, delayMs, runAt, retries, unique } = options;
-  if (runAt instanceof Date && Number.isNaN(runAt.getTime())) {
+  const date = plainDate(runAt);
+  if (Number.isNaN(date?.getTime())) {
     throw invalidArgument(
       'Cannot call jobs.add: runAt is an invalid Date; use, for example, new Date("2027-12-31T10:00:00Z")',
     );
   }
-  return { name, data, priority, delay_ms: delayMs, run_at: runAt, retries, unique };
+  return { name, data, priority, delay_ms: delayMs, run_at: date ?? runAt, retries, unique };
 }
 
 /** @throws WalraftError invalid_argument */

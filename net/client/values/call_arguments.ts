@@ -6,6 +6,7 @@ import { type DateFormat, withStoredDates } from "./dates.ts";
 import { misnumberedWarning } from "./numbered_names.ts";
 import type { AsOf, RunOptions, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
+import { plainDate } from "../../common/plain_date.ts";
 
 /** A SQL string, with parameters passed separately, or a `sql` template. */
 export type SqlText<Row extends object> = string | SqlQuery<Row>;
@@ -102,15 +103,18 @@ export function withDefaults<Options extends object>({ integers }: ValueDefaults
 
 /** Converts `asOf` to a log index or an ISO 8601 time. Throws `invalid_argument` if it is invalid. */
 export function toPointInTime(asOf: AsOf): number | string {
+  const date = plainDate(asOf);
   const isUsable = typeof asOf === "number"
     ? Number.isSafeInteger(asOf) && asOf >= 0
-    : typeof asOf === "string" || (asOf instanceof Date && !Number.isNaN(asOf.getTime()));
+    : typeof asOf === "string" || (date !== undefined && !Number.isNaN(date.getTime()));
   if (!isUsable) {
     throw invalidArgument(
-      `Cannot read as of ${String(asOf)}: pass a log index, a Date or an ISO 8601 time with a time zone`,
+      `Cannot read as of ${
+        String(date ?? asOf)
+      }: pass a log index, a Date or an ISO 8601 time with a time zone`,
     );
   }
-  return asOf instanceof Date ? asOf.toISOString() : asOf;
+  return date?.toISOString() ?? asOf as number | string;
 }
 
 /** Whether a statement could be read-only. False means that it certainly writes. */

@@ -1,6 +1,7 @@
 /** Converts `Date` parameters as the client option `dates` specifies. */
 import { invalidArgument } from "../walraft_error.ts";
 import type { SqlParameter, SqlStatement } from "./row_types.ts";
+import { plainDate } from "../../common/plain_date.ts";
 
 export const DATE_FORMATS = ["iso", "sqlite", "milliseconds", "seconds"] as const;
 export type DateFormat = typeof DATE_FORMATS[number];
@@ -12,8 +13,10 @@ const FOUR_DIGIT_YEAR = /^\d{4}-/;
 export function withStoredDates(statement: SqlStatement, format: DateFormat | undefined): SqlStatement {
   const { params } = statement;
   if (format === undefined || !params) return statement;
-  const stored = (value: SqlParameter | Date): SqlParameter =>
-    value instanceof Date ? toStored(value, format) : value;
+  const stored = (value: SqlParameter | Date): SqlParameter => {
+    const date = plainDate(value);
+    return date === undefined ? value as SqlParameter : toStored(date, format);
+  };
   return {
     ...statement,
     params: Array.isArray(params)

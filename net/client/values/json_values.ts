@@ -5,6 +5,7 @@
  */
 import type { SqlParameter, SqlParameters, SqlStatement, SqlValue } from "./row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
+import { plainDate } from "../../common/plain_date.ts";
 
 type JsonValue = null | boolean | number | string | { readonly [tag: string]: number | string };
 
@@ -76,7 +77,7 @@ export function encodeParameter(value: SqlParameter, path: string): JsonValue {
   if (typeof value === "object" && "real" in value && typeof value.real === "number") {
     return encodeReal(value.real, path);
   }
-  const isDate = (value as unknown) instanceof Date;
+  const isDate = plainDate(value) !== undefined;
   const advice = isDate
     ? 'date.toISOString(), or set the client option dates, as in connect(url, { dates: "iso" })'
     : "null, number, bigint, string, boolean, Uint8Array or Float32Array";

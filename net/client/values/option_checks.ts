@@ -10,6 +10,7 @@ import {
 } from "../../../core/base/json/unknown_fields.ts";
 import { warnOnce } from "../../common/warn_once.ts";
 import { invalidArgument } from "../walraft_error.ts";
+import { plainDate } from "../../common/plain_date.ts";
 
 /**
  * Options that are on by default. A misspelled option is normally tolerated if its value is `false`. A
@@ -36,7 +37,7 @@ export function knownOptions(
   warn: (warning: string) => void = warnOnce,
   lenient: readonly string[] = [],
 ): object {
-  if (typeof options !== "object" || options === null || options instanceof Date) {
+  if (typeof options !== "object" || options === null || plainDate(options) !== undefined) {
     throw invalidArgument(
       `Cannot call ${call}: its options must be an object with any of: ${known.join(", ")}`,
     );

@@ -5,6 +5,8 @@ import type { SqlValue } from "../values.ts";
 /** SQLite's text formats that include a date. Without an offset, the time is in UTC. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)? ?(Z|[+-]\d\d:\d\d)?)?$/;
 const OFFSET = /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?/;
+/** `Intl` accepts these abbreviations, but not with their usual meaning: it reads BST as the time in Bangladesh. */
+const MISLEADING_ZONE = /^(?:ACT|ART|AST|BST|ECT|MIT|NST|SST)$/i;
 /** A formatter is slow to create. There are about this many zones. */
 const FORMATS = new RecentMap<string, Intl.DateTimeFormat>(600);
 
@@ -31,14 +33,19 @@ function offsetMs(ms: number, zone: string): number {
 }
 
 function formatOf(timeZone: string): Intl.DateTimeFormat {
+  if (MISLEADING_ZONE.test(timeZone)) throw unknownZone(timeZone);
   try {
     const format = FORMATS.get(timeZone) ??
       new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
     FORMATS.set(timeZone, format);
     return format;
   } catch {
-    throw new Error(
-      `at_time_zone() does not know the zone ${timeZone.slice(0, 40)}; use a name such as Europe/Oslo`,
-    );
+    throw unknownZone(timeZone);
   }
+}
+
+function unknownZone(zone: string): Error {
+  return new Error(
+    `at_time_zone() does not know the zone ${zone.slice(0, 40)}; use a name such as Europe/Oslo`,
+  );
 }

@@ -45,6 +45,8 @@ testEach("text_casefold() and at_time_zone() handle the irregular cases", async 
     "at_time_zone('2026-03-29T01:00:00.250Z', 'Europe/Oslo')": "2026-03-29 03:00:00.250",
     "at_time_zone('2026-01-01', 'America/St_Johns')": "2025-12-31 20:30:00",
     "at_time_zone('2026-01-01 12:00+02:00', 'UTC')": "2026-01-01 10:00:00",
+    "at_time_zone('2026-01-01 12:00', 'JST')": "2026-01-01 21:00:00",
+    "at_time_zone('2026-01-01 12:00', 'EST')": "2026-01-01 07:00:00",
     "at_time_zone(NULL, 'UTC')": null,
     "at_time_zone('2026-01-01', NULL)": null,
   };
@@ -52,7 +54,12 @@ testEach("text_casefold() and at_time_zone() handle the irregular cases", async 
   for (const time of ["1772359200", "'now'", "'2026-13-01'"]) {
     await rejects(run(`SELECT at_time_zone(${time}, 'UTC')`), /cannot read the time/);
   }
-  await rejects(run("SELECT at_time_zone('2026-01-01', 'Mars')"), /does not know the zone Mars/);
+  for (const zone of ["Mars", "BST", "bst", "AST", "ART", "NST", "SST", "ECT", "ACT", "MIT"]) {
+    await rejects(
+      run(`SELECT at_time_zone('2026-01-01', '${zone}')`),
+      RegExp(`does not know the zone ${zone}`),
+    );
+  }
 });
 
 testEach("no part of a schema can call an everyday function, before or after its first use", async (run) => {

@@ -1,5 +1,5 @@
 /** Reads the credentials, region and endpoint from the same places as the AWS CLI. */
-import { type CredentialSource, findCredentials } from "./credential_source.ts";
+import { type CredentialSource, findCredentials, requireHeaderText } from "./credential_source.ts";
 import { readDialect } from "./store_dialect.ts";
 
 export type AwsSettings = CredentialSource & StoreSettings;
@@ -40,9 +40,12 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
       return undefined;
     }
   };
-  // Treat an empty variable as unset, as shell scripts and container files commonly do.
+  // Treat an empty variable as unset, as shell scripts and container files commonly do. A shell keeps the
+  // carriage returns of a file with Windows line endings.
   const given = (...names: string[]) =>
-    names.map(sources.variable).find((value) => value !== undefined && value !== "");
+    names.map((name) => sources.variable(name)?.replace(/\r$/, "")).find((value) =>
+      value !== undefined && value !== ""
+    );
   const directory = `${given("HOME", "USERPROFILE") ?? "."}/.aws`;
   const read = (path: string) => readSections(readFile(path) ?? "");
   const profile = given("AWS_PROFILE", "AWS_DEFAULT_PROFILE") ?? "default";
@@ -62,6 +65,7 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
     throw new Error(`the endpoint "${endpoint}" is not a URL; use the form https://HOST:PORT`);
   }
   const region = given("AWS_REGION", "AWS_DEFAULT_REGION") ?? rest?.get("region") ?? keys?.get("region");
+  requireHeaderText("AWS_REGION", region);
   const stsEndpoint = given("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL") ?? service?.get("sts.endpoint_url") ??
     rest?.get("endpoint_url");
   const { allowsInstanceRole = false } = sources;

@@ -83,3 +83,19 @@ Deno.test("readAwsSettings() reports missing or invalid settings", () => {
   assert.throws(() => read({ AWS_CA_BUNDLE: "/none.pem" }), /\/none\.pem: no such file; check AWS_CA_BUNDLE/);
   assert.throws(() => read({ AWS_ENDPOINT_URL: "localhost:9000" }), /"localhost:9000" is not a URL/);
 });
+
+Deno.test("readAwsSettings() ignores Windows line endings, and names a value that no header can hold", () => {
+  const keys = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "sécret€", AWS_SESSION_TOKEN: "token" };
+  const variables = { ...keys, AWS_REGION: "eu-west-1", AWS_PROFILE: "" };
+  const fromWindows = Object.entries(variables).map(([name, value]) => [name, `${value}\r`]);
+  assert.deepEqual(read(Object.fromEntries(fromWindows)), read(variables));
+  for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "AWS_REGION"]) {
+    for (const value of ["hidden\nvalue", "hidden\rvalue", "“hidden”"]) {
+      assert.throws(
+        () => read({ ...variables, [name]: value }),
+        ({ message }: Error) => message.includes(name) && !message.includes("hidden"),
+      );
+    }
+  }
+  assert.equal(read({ ...keys, AWS_SESSION_TOKEN: "token\n" }).sessionToken, "token\n");
+});

@@ -79,7 +79,16 @@ export function findCredentials(settings: CredentialSettings): CredentialSource 
 function keysIn(place: Lookup): AwsKeys | undefined {
   const [accessKeyId, secretAccessKey] = [place("AWS_ACCESS_KEY_ID"), place("AWS_SECRET_ACCESS_KEY")];
   if (accessKeyId === undefined || secretAccessKey === undefined) return undefined;
-  return { accessKeyId, secretAccessKey, sessionToken: place("AWS_SESSION_TOKEN") };
+  const sessionToken = place("AWS_SESSION_TOKEN");
+  requireHeaderText("AWS_ACCESS_KEY_ID", accessKeyId);
+  requireHeaderText("AWS_SESSION_TOKEN", sessionToken?.trim());
+  return { accessKeyId, secretAccessKey, sessionToken };
+}
+
+/** The error from `fetch` for such a setting would quote the whole signed header. */
+export function requireHeaderText(name: string, value = ""): void {
+  if (!/[\0\r\n\u0100-\uffff]/.test(value)) return;
+  throw new Error(`${name} contains a line break or another character that HTTP cannot send; remove it`);
 }
 
 function profileLookup({ sectionsOf }: CredentialSettings, profile: string): Lookup {

@@ -66,6 +66,10 @@ const OLD_KEYS_CODES: ReadonlySet<string> = new Set([
   "TokenRefreshRequired",
 ]);
 const REGION_DEFAULT = "us-east-1";
+/** A region becomes part of the signed header, which `fetch` quotes in its error if it is invalid. */
+const REGION = /^[ -~]*$/;
+/** Some stores quote the request's `Authorization` header in their error message. */
+const SIGNED_HEADER = /\w+-HMAC-SHA256 +Credential=[^]*?Signature=\w+/g;
 /** Only this much of a response body is searched for an error. */
 const ERROR_BYTES_MAX = 64 * 1024;
 
@@ -128,14 +132,14 @@ export class S3Requests {
     const { status, body, headers } = result;
     // A slow POST can send status 200 first and then report an error in the body.
     const isDone = status < 300 && request.method !== "POST";
-    const text = isDone ? "" : decoder.decode(body.subarray(0, ERROR_BYTES_MAX));
+    const text = isDone ? "" : decoder.decode(body.subarray(0, ERROR_BYTES_MAX)).replace(SIGNED_HEADER, "…");
     const error = readError(text);
     const code = error?.code ?? "";
     // A proxy's own 404 page does not mean that the object is absent.
     const isExpected = request.accepts?.includes(status) && (status !== 404 || ABSENT_CODES.has(code));
     if (status < 300 && error === undefined || isExpected) return result;
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
-    if (status !== 403 && region !== undefined && region !== signedRegion) {
+    if (status !== 403 && region !== undefined && REGION.test(region) && region !== signedRegion) {
       this.#region = region;
       return { reason: `the bucket is in the region ${region}; set AWS_REGION`, isTransient: true };
     }

@@ -371,3 +371,12 @@ Deno.test("S3Store counts a throttled write as lost only in a race", async () =>
     await assert.rejects(store.put("x", [bytes("x")], 0), { code: "archive_failed" });
   }
 });
+
+Deno.test("S3Store never reports its signed header, whatever the store returns", async () => {
+  for (const more of ["", "<Region>eu-\nwest-1</Region>"]) {
+    await using fixture = scripted(({ headers }) =>
+      rejection(400, "InvalidArgument", `Cannot parse ${headers.get("authorization")}`, more)
+    );
+    await assert.rejects(fixture.store.get("a"), /returned 400 InvalidArgument \(Cannot parse …\)$/);
+  }
+});

@@ -243,3 +243,13 @@ Deno.test("install rejects a renewal that omits the node's host", async () => {
     await machine.install({ dryRun: true });
   }
 });
+
+Deno.test("install --dry-run also checks the node's directory on a machine without systemd", async () => {
+  using machine = await ScriptedMachine.create();
+  machine.remove("run");
+  machine.write("prod/node-1/archive.env", "this is not an assignment\n");
+  await machine.assertRejected(/does not run systemd.*\n +Cannot use line 1/, { dryRun: true });
+  // Without an executable, there is no plan.
+  machine.remove("program");
+  await machine.assertRejected(/does not run systemd.*\n +Cannot use line 1/, { dryRun: true });
+});

@@ -38,6 +38,7 @@ export async function runInstall(
     // A preview is still useful, but planning can fail for the reasons that are reported next.
     const preview = await planInstall(node, options, context, machine).catch(() => undefined);
     for (const { text } of preview?.steps ?? []) output.stdout(`would ${text}\n`);
+    failIfAny([...unmet, ...preview?.problems ?? bucketProblems(node, defaultHome(machine))]);
   }
   failIfAny(unmet);
   // Concurrent runs would act on outdated plans.
@@ -119,9 +120,12 @@ async function planInstall(
   if (!hasOwnUnit(machine)) {
     for (const problem of lostOptionProblems(node, unitPath)) plan.problems.push(problem);
   }
-  const home = user?.home ?? `${machine.root}/home/${USER}`;
-  for (const problem of bucketProblems(node, home)) plan.problems.push(problem);
+  for (const problem of bucketProblems(node, user?.home ?? defaultHome(machine))) plan.problems.push(problem);
   return plan;
+}
+
+function defaultHome({ root }: Machine): string {
+  return `${root}/home/${USER}`;
 }
 
 function hasOwnUnit({ root }: Machine): boolean {

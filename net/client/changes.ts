@@ -226,6 +226,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       repeat: "always",
       purpose: "any",
       timeoutMs: timeoutMs + waitMs,
+      ownTimeoutMs: this.#options.timeoutMs,
       patienceMs: PATIENCE_MS,
       waits,
       signal,

@@ -74,10 +74,13 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /**
    * The timeout for a single attempt, in milliseconds. Defaults to the call's remaining time. The client
-   * detects unresponsive nodes even if this option is not set.
+   * detects unresponsive nodes even if this option is not set, but not a single connection that a gateway dropped.
    */
   readonly attemptTimeoutMs?: number;
-  /** The maximum number of attempts per call. Default: 16. The timeout is usually reached first. */
+  /**
+   * The maximum number of attempts per call. Default: 16, which takes about ten seconds. If you set `timeoutMs` but
+   * not this option, a call retries an unavailable cluster for that whole time.
+   */
   readonly attemptsMax?: number;
   /** Whether to generate an idempotency key for every write, which makes retries safe. Default: true. */
   readonly idempotencyKeys?: boolean;
@@ -131,7 +134,7 @@ export interface CreateDatabaseOptions extends CallOptions {
 }
 
 const MIB = 1024 * 1024;
-const DEFAULTS = { timeoutMs: 30_000, attemptsMax: 16, answerBytesMax: 128 * MIB } as const;
+export const DEFAULTS = { timeoutMs: 30_000, attemptsMax: 16, answerBytesMax: 128 * MIB } as const;
 
 /** The state and defaults shared by all of a client's calls. */
 export interface ClientDeps {
@@ -153,6 +156,7 @@ export function clientDeps(
   const topology = new Topology(list);
   const runner = new CallRunner(topology, runtime, {
     attemptsMax: positive("attemptsMax", options.attemptsMax ?? DEFAULTS.attemptsMax),
+    outageMs: (options.attemptsMax ?? undefined) === undefined ? options.timeoutMs ?? 0 : undefined,
     attemptTimeoutMs: options.attemptTimeoutMs,
     discover: options.discover ?? true,
     token: options.token,
@@ -608,7 +612,7 @@ export class Client {
   }
 
   #limitsOf({ timeoutMs, signal }: CallOptions): CallLimits {
-    return { timeoutMs: timeoutMs ?? this.#defaults.timeoutMs, signal };
+    return { timeoutMs: timeoutMs ?? this.#defaults.timeoutMs, ownTimeoutMs: timeoutMs, signal };
   }
 
   #change(
@@ -633,6 +637,7 @@ export class Client {
       repeat,
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal: options.signal,
     });
   }

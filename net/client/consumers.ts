@@ -69,6 +69,7 @@ export class Consumers {
       repeat: "always",
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal,
     });
   }

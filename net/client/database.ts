@@ -455,6 +455,7 @@ export class Database {
       repeat: "always",
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal: options.signal,
     });
     const { outcome: state, results = [response] } = response as { outcome: string; results?: Json[] };
@@ -486,6 +487,7 @@ export class Database {
         repeat: "always",
         purpose: "any",
         timeoutMs,
+        ownTimeoutMs: options.timeoutMs,
         signal,
       });
     const { startTimer } = this.#runner.runtime;
@@ -511,6 +513,7 @@ export class Database {
       repeat: "always",
       purpose: "any",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal: options.signal,
     });
     return { path: path as string, expires: new Date(expires as string) };
@@ -541,6 +544,7 @@ export class Database {
       repeat: "always",
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal: options.signal,
     });
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
@@ -586,6 +590,7 @@ export class Database {
       repeat: "always",
       purpose: "any",
       timeoutMs: options.timeoutMs ?? this.#defaults.timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal: options.signal,
     });
   }
@@ -628,6 +633,7 @@ export class Database {
       patienceMs: timeoutMs,
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal: options.signal,
     });
     return { index: toNumber(response.index), pages: toNumber(response.pages), ...toWarnings(response) };
@@ -686,6 +692,7 @@ export class Database {
       repeat: key === undefined ? "if_refused" : "always",
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal,
     });
   }

@@ -51,6 +51,7 @@ function toCall(path: string, options: DiffOptions): Call {
     repeat: "always",
     purpose: "leader",
     timeoutMs,
+    ownTimeoutMs: options.timeoutMs,
     signal,
   };
 }

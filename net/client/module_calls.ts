@@ -121,6 +121,7 @@ export function databaseCalls<Deployed>(
       repeat: isRead || key !== undefined ? "always" : "if_refused",
       purpose: isRead ? "any" : "leader",
       timeoutMs,
+      ownTimeoutMs: options.timeoutMs,
       signal,
       trace,
     }));

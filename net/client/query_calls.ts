@@ -120,6 +120,7 @@ export function toQueryCall(
     repeat: "always",
     purpose: level === undefined || level === "linearizable" ? "leader" : "any",
     timeoutMs: options.timeoutMs ?? defaults.timeoutMs,
+    ownTimeoutMs: options.timeoutMs,
     signal: options.signal,
     trace,
   };

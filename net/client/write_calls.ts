@@ -102,6 +102,7 @@ function write(
     repeat: key === undefined && !dryRun ? "if_refused" : "always",
     purpose: "leader",
     timeoutMs,
+    ownTimeoutMs: options.timeoutMs,
     signal: options.signal,
     trace,
   }));

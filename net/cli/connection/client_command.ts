@@ -3,6 +3,7 @@
  * for those nodes.
  */
 import { LONGEST_MS } from "../../client/calls/long_call.ts";
+import { DEFAULTS } from "../../client/client.ts";
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
 import { outgoingFetch } from "../../common/proxy_bypass.ts";
 import {
@@ -95,8 +96,11 @@ export function clientCommand<
       const [urls, token, authority] = [readUrls(url), reader.tokens().token, readCaCertificate(reader)];
       return { ...readGiven(definition, reader), urls, token, authority, timeoutMs };
     },
-    run: (options, context) =>
-      definition.run(options, { ...context, client: openClient(options, context.output) }),
+    run: (options, context) => {
+      // With a default of ten minutes, a mistyped host name would take that long to report.
+      const tries = options.timeoutMs === timeout.defaultMs ? { attemptsMax: DEFAULTS.attemptsMax } : {};
+      return definition.run(options, { ...context, client: openClient(options, context.output, tries) });
+    },
   };
 }
 

@@ -71,6 +71,8 @@ export interface Call {
   readonly atIndex?: ((index: number | undefined) => Partial<Pick<Call, "path" | "body">>) | undefined;
   /** The timeout for the whole call, including retries and backoff. */
   readonly timeoutMs: number;
+  /** The `timeoutMs` that the application passed to this call. See `CallRunnerOptions.outageMs`. */
+  readonly ownTimeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   /** The delay before the client checks whether the node is still alive. See `ProbeOptions`. */
   readonly patienceMs?: number;
@@ -373,8 +375,10 @@ function tlsError(url: string, rejection: string, cause: unknown): WalraftError 
 
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  // Node.js reports only "fetch failed" and puts the reason in `cause`.
+  // Node.js reports only "fetch failed" and puts the reason in `cause`, with one error for each address.
   const { cause } = error;
+  const { errors } = Object(cause ?? error) as SystemError;
+  if (Array.isArray(errors) && errors.length > 0) return [...new Set(errors.map(describe))].join(", ");
   const { message } = cause instanceof Error && cause.message !== "" ? cause : error;
   // Strip Deno's prefix, which repeats the URL: "error sending request for url (…): client error (Connect):
   // ".

@@ -10,6 +10,7 @@ import { isProviderToken, requestToken, type TokenFunction } from "./call_token.
 import { CallTrace } from "./call_trace.ts";
 import { ClusterLink } from "./cluster_link.ts";
 import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
+import { LONGEST_MS } from "./long_call.ts";
 import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
@@ -20,6 +21,11 @@ import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
 
 export interface CallRunnerOptions {
   readonly attemptsMax: number;
+  /**
+   * How long a call retries an unavailable cluster before those attempts count toward `attemptsMax`. A call's own
+   * timeout replaces this time. If it is undefined, all attempts count.
+   */
+  readonly outageMs: number | undefined;
   readonly attemptTimeoutMs: number | undefined;
   /** Whether to query the cluster for its leader and its other nodes. */
   readonly discover: boolean;
@@ -80,6 +86,8 @@ interface Progress {
   /** The URLs that failed permanently, with their errors. */
   readonly unusable: Map<string, WalraftError>;
   attempts: number;
+  /** The attempts that do not count toward the limit. */
+  outageAttempts: number;
   /** Whether an earlier attempt may have committed. */
   mayHaveCommitted: boolean;
   /** All attempts use the same token until a node rejects it, so that a retry cannot run as another user. */
@@ -206,6 +214,7 @@ export class CallRunner {
       tried: new Set(),
       unusable: new Map(),
       attempts: 0,
+      outageAttempts: 0,
       mayHaveCommitted: false,
       token: undefined,
       isTokenRefreshed: false,
@@ -347,10 +356,11 @@ export class CallRunner {
     const freshNodes = this.#freshNodes(progress, nowMs);
     const missedNode = isUnsent(error.cause, true) || (isUnusable && !error.mayHaveCommitted);
     const isLast = call.repeat === "if_unsent" ? freshNodes === 0 || !missedNode : call.repeat === "never";
+    if (isOutage(error) && nowMs - progress.startMs < this.#outageMs(call)) progress.outageAttempts++;
     const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader, isOlder, isUnusable }, {
       repeatable: call.repeat === "always",
       attempts: progress.attempts,
-      attemptsMax: isLast ? 1 : this.#options.attemptsMax,
+      attemptsMax: isLast ? 1 : this.#options.attemptsMax + progress.outageAttempts,
       freshNodes,
       elapsedMs: nowMs - progress.startMs,
       timeoutMs: call.timeoutMs,
@@ -366,6 +376,13 @@ export class CallRunner {
     // After the backoff, every node may be tried again.
     progress.tried.clear();
     await this.runtime.sleep(plan.pauseMs, signal);
+  }
+
+  #outageMs({ ownTimeoutMs }: Call): number {
+    const { outageMs } = this.#options;
+    if (outageMs === undefined) return 0;
+    // Migrations pass the longest timeout if the application set none.
+    return ownTimeoutMs === LONGEST_MS ? outageMs : ownTimeoutMs ?? outageMs;
   }
 
   /** Updates the topology from an error. Returns whether the error named a new leader. */
@@ -450,6 +467,10 @@ export class CallRunner {
     cluster.topology.onResponse(url);
     cluster.topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
   }
+}
+
+function isOutage({ code }: WalraftError): boolean {
+  return UNAVAILABLE_CODES.has(code) || code === "stopping" || code === "not_leader";
 }
 
 function isUnusableIn({ topology }: ClusterLink, url: string, error: WalraftError): boolean {

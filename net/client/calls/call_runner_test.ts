@@ -3,11 +3,12 @@ import { deepStrictEqual, equal, rejects } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
 import { answer, failure } from "../../../tests/support/scripted_node.ts";
-import { clientDeps, type ClientOptions } from "../client.ts";
+import { Client, clientDeps, type ClientOptions } from "../client.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
 import type { Call } from "./attempt.ts";
 import { watchWrites } from "./awaited_writes.ts";
-import { runLongCall } from "./long_call.ts";
+import { LONGEST_MS, runLongCall } from "./long_call.ts";
+import type { CallOptions } from "../values/row_types.ts";
 
 const WRITE: Call = {
   method: "POST",
@@ -257,4 +258,73 @@ Deno.test("a transaction notices an awaited write only to its own database, whil
     await watchWrites(watch, async () => await open([]).runner.run({ ...WRITE, isWrite }));
     equal(watch.hasAwaitedWrite, at === 0);
   }
+});
+
+Deno.test("a call retries an unreachable cluster for as long as the timeout that the application set", async () => {
+  const timeoutMs = 120_000;
+  const calls: ((client: Client, options: CallOptions) => Promise<unknown>)[] = [
+    (client, options) => client.database("a").query("SELECT 1", [], options),
+    (client, options) => client.database("a").stream("SELECT 1", [], options).next(),
+    (client, options) => client.database("a").execute("DELETE FROM t", [], options),
+    (client, options) => client.database("a").module("m", options).f!(),
+    (client, options) => client.database("a").migrate(["SELECT 1"], options),
+    (client, options) => client.database("a").begin(options).then((tx) => tx.run("SELECT 1")),
+    (client, options) => client.database("a").outcome("k", options),
+    (client, options) => client.database("a").backup(options).getReader().read(),
+    (client, options) => client.database("a").backupLink(options),
+    (client, options) => client.database("a").restore(new Uint8Array(1), options),
+    (client, options) => client.database("a").branch("b", options),
+    (client, options) => client.database("a").diff({ from: "b", ...options }),
+    (client, options) => client.database("a").checkpoint(options),
+    (client, options) => client.database("a").activity(options),
+    (client, options) => client.database("a").consumers.list(options),
+    (client, options) =>
+      client.database("a").changes({ follow: false, ...options })[Symbol.asyncIterator]().next(),
+    (client, options) => client.databases(options),
+    (client, options) => client.createDatabase("a", options),
+  ];
+  const cases: [ClientOptions, CallOptions, boolean][] = [
+    [{}, { timeoutMs }, true],
+    [{ timeoutMs }, {}, true],
+    [{}, {}, false],
+    [{}, { timeoutMs: LONGEST_MS }, false],
+    [{ attemptsMax: 16 }, { timeoutMs }, false],
+  ];
+  for (const call of calls) {
+    for (const [shared, own, recovers] of cases) {
+      const runtime = new ManualRuntime();
+      runtime.fetch = () =>
+        runtime.nowMs() < 100_000
+          ? Promise.reject(refused())
+          : Promise.resolve(failure("forbidden", { retry: "never" }, 403));
+      await rejects(
+        call(new Client("a", { discover: false, ...shared }, runtime), own),
+        { code: recovers ? "forbidden" : "network_error" },
+        `${call} with ${JSON.stringify([shared, own])}`,
+      );
+    }
+  }
+});
+
+Deno.test("an outage ends a call at its timeout, and uses up none of the attempts for other errors", async () => {
+  const outage = (count: number) => Array.from({ length: count }, refused);
+  const busy = (count: number) => Array.from({ length: count }, () => failure("queue_full"));
+  const down = open(outage(1_000), { timeoutMs: 60_000 });
+  await rejects(down.runner.run({ ...KEYED, timeoutMs: 60_000 }), { code: "network_error" });
+  equal(Math.round(down.runtime.pauses.reduce((sum, ms) => sum + ms) / 2_000), 30);
+  // The client's timeout also bounds the outage for a call that has a longer one by default.
+  await rejects(open(outage(1_000), { timeoutMs: 60_000 }).runner.run({ ...KEYED, timeoutMs: LONGEST_MS }));
+  const call = { ...KEYED, timeoutMs: 120_000, ownTimeoutMs: 120_000 };
+  await open([...outage(20), ...Array.from({ length: 20 }, () => failure("no_leader")), ...busy(15)]).runner
+    .run(call);
+  await rejects(open(busy(16)).runner.run(call), { code: "queue_full" });
+});
+
+Deno.test("the error for a host with several addresses gives each reason once", async () => {
+  const errors = ["connect ECONNREFUSED ::1:80", "connect ETIMEDOUT", "connect ETIMEDOUT"].map((text) =>
+    Error(text)
+  );
+  await rejects(open([broken(new AggregateError(errors))], { attemptsMax: 1 }).runner.run(KEYED), {
+    message: "Cannot reach http://a: connect ECONNREFUSED ::1:80, connect ETIMEDOUT",
+  });
 });

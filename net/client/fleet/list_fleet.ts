@@ -40,11 +40,13 @@ export class FleetListing {
   readonly #isStale: boolean;
   readonly #signal: AbortSignal | undefined;
   readonly #deadlineMs: number;
+  readonly #ownTimeoutMs: number | undefined;
 
-  constructor(runner: CallRunner, isStale: boolean, { timeoutMs, signal }: CallLimits) {
+  constructor(runner: CallRunner, isStale: boolean, { timeoutMs, ownTimeoutMs, signal }: CallLimits) {
     this.#runner = runner;
     this.#isStale = isStale;
     this.#signal = signal;
+    this.#ownTimeoutMs = ownTimeoutMs;
     this.#deadlineMs = runner.runtime.nowMs() + timeoutMs;
   }
 
@@ -165,7 +167,7 @@ export class FleetListing {
     const purpose = this.#isStale ? "any" : "leader";
     const call = { method: "GET", path, isWrite: false, repeat: "always", purpose } as const;
     const { timeoutMs, signal } = this.#limits;
-    const limits = { timeoutMs: Math.min(timeoutMs, timeoutMsMax), signal };
+    const limits = { timeoutMs: Math.min(timeoutMs, timeoutMsMax), ownTimeoutMs: this.#ownTimeoutMs, signal };
     return this.#runner.run({ ...call, cluster, isScoped: cluster !== undefined, ...limits });
   }
 

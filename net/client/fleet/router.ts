@@ -5,7 +5,7 @@ import { type FleetInfo, toDatabaseLocation, toFleetInfo } from "../cluster/flee
 import { amended, isWalraftError, type WalraftError } from "../walraft_error.ts";
 import { Routes } from "./routes.ts";
 
-export type CallLimits = Pick<Call, "timeoutMs" | "signal">;
+export type CallLimits = Pick<Call, "timeoutMs" | "ownTimeoutMs" | "signal">;
 
 /** A database's former clusters each redirect once. A call that needs more hops than this waits for a backoff. */
 export const FREE_HOPS = 8;

@@ -11,6 +11,8 @@ export interface TransactionTarget extends QueryTarget {
   readonly key: string | undefined;
   /** The deadline, on the runtime's monotonic clock. */
   readonly deadlineMs: number;
+  /** See `Call.ownTimeoutMs`. */
+  readonly ownTimeoutMs: number | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -21,7 +23,7 @@ export interface TransactionTarget extends QueryTarget {
  * @returns undefined if the lookup failed or timed out
  */
 export async function hasCommitted(
-  { runner, path, key, deadlineMs, signal }: TransactionTarget,
+  { runner, path, key, deadlineMs, ownTimeoutMs, signal }: TransactionTarget,
 ): Promise<boolean | undefined> {
   const { runtime } = runner;
   for (let lookups = 1;; lookups++) {
@@ -34,6 +36,7 @@ export async function hasCommitted(
       repeat: "always",
       purpose: "leader",
       timeoutMs,
+      ownTimeoutMs,
       signal,
     }).catch(() => undefined);
     if (response?.outcome === "committed") return true;

@@ -28,6 +28,7 @@ export function streamOptions(
     key: defaults.idempotencyKeys ? runtime.newIdempotencyKey() : undefined,
     signal,
     deadlineMs: runtime.nowMs() + Number(timeoutMs ?? defaults.timeoutMs),
+    ownTimeoutMs: timeoutMs,
   };
 }
 

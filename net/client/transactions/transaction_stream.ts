@@ -283,6 +283,7 @@ export class TransactionStream {
       cluster: this.#cluster,
       onNode: (url, cluster) => [this.#url, this.#cluster] = [url, cluster],
       timeoutMs,
+      ownTimeoutMs: this.#options.ownTimeoutMs,
       signal,
       trace,
     });

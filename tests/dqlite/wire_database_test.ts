@@ -238,3 +238,17 @@ Deno.test("WireDatabase detects a stock dqlite server and rejects invalid addres
     return isWalraftError(error, "network_error") && error.retry === "with_key";
   });
 });
+
+Deno.test("WireDatabase probes a node while a slow call has its only connection", async () => {
+  await using wire = await WireNode.start();
+  const probe = Promise.withResolvers<void>();
+  let count = 0;
+  const dial: WireOptions["dial"] = async (hostname, port) => {
+    if (++count === 1) await probe.promise;
+    probe.resolve();
+    return await Deno.connect({ hostname, port });
+  };
+  const db = new WireDatabase(wire.address, { database: "main", connectionsMax: 1, discover: false, dial });
+  await db.execute("CREATE TABLE t (a)", [], { idempotencyKey: false });
+  db.close();
+});

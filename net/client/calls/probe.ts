@@ -1,5 +1,6 @@
 /** Detects a node that died while a request was in flight, for example because its machine lost power. */
 import type { Runtime } from "./runtime.ts";
+import { probeBesidePool } from "./transport/full_pool.ts";
 
 /**
  * How long a request waits for a response before the client probes the node. A node responds to probes
@@ -13,6 +14,10 @@ const PROBE_AFTER_MS = 1_000;
 const PROBE_MS_MAX = 3_000;
 /** During a probe, how often the client asks the other nodes which node is the leader. */
 const ASK_OTHERS_MS = 250;
+/** During a probe, how often the client checks whether the probe is waiting for one of the calls' connections. */
+const QUEUE_CHECK_MS = 250;
+/** A browser opens this many HTTP/1.1 connections to a host. WebSockets do not count. */
+const BROWSER_CONNECTIONS = 6;
 
 export interface ProbeOptions {
   readonly url: string;
@@ -37,7 +42,8 @@ interface Probe {
  * Polls a node's `/livez` endpoint while requests to that node are in flight. The node counts as dead if it
  * responds to neither the probe nor any other request. A leader also counts as dead as soon as another node
  * reports a new leader. All requests to a node share one probe, because a busy node might be unable to handle
- * a separate probe for each request in time.
+ * a separate probe for each request in time. A probe that waits for a free connection would prove nothing, so it is
+ * sent again on a connection of its own.
  */
 export class Probes {
   readonly #runtime: Runtime;
@@ -89,7 +95,14 @@ export class Probes {
       if (await isReplaced?.(signal)) end("replaced");
       else after(ASK_OTHERS_MS, askOthers);
     };
+    const bypassQueue = (): void => {
+      const onResponse = (): void => this.onResponse(url);
+      if (runtime.sockets !== undefined && probe.listeners.size >= BROWSER_CONNECTIONS) {
+        void runtime.sockets.isAccepted(url, signal).then((isAlive) => isAlive && onResponse());
+      } else if (!probeBesidePool(url, signal, onResponse)) after(QUEUE_CHECK_MS, bypassQueue);
+    };
     this.#running.set(url, probe);
+    after(QUEUE_CHECK_MS, bypassQueue);
     after(PROBE_MS_MAX, () => end("unresponsive"));
     if (isReplaced !== undefined) after(ASK_OTHERS_MS, askOthers);
     void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onResponse(url) : end("unresponsive"));

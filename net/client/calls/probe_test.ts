@@ -4,7 +4,9 @@ import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
 import { Client } from "../client.ts";
 import { Probes } from "./probe.ts";
-import type { Fetch } from "./runtime.ts";
+import { type Fetch, webRuntime } from "./runtime.ts";
+import { REQUESTS_PROTOCOL } from "../../common/socket_requests.ts";
+import { RequestSockets } from "./request_sockets.ts";
 
 Deno.test("a probe never follows a redirect", () => {
   const runtime = new ManualRuntime();
@@ -50,3 +52,27 @@ Deno.test("a transaction with a long timeout abandons an unresponsive node, and 
     }, { timeoutMs: 600_000 });
     assert.equal(runCount, 2);
   }));
+
+Deno.test("a browser whose six connections are busy probes the node with a WebSocket", async () => {
+  await using server = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    (request) => Deno.upgradeWebSocket(request, { protocol: REQUESTS_PROTOCOL }).response,
+  );
+  for (const [callCount, deadCount] of [[5, 5], [6, 0]] as const) {
+    const manual = new ManualRuntime();
+    manual.fetch = () => new Promise(() => {});
+    const sockets = new RequestSockets(webRuntime());
+    const handshakes: Promise<boolean>[] = [];
+    const isAccepted = sockets.isAccepted.bind(sockets);
+    sockets.isAccepted = (...args) => handshakes[handshakes.length] = isAccepted(...args);
+    const probes = new Probes(Object.assign(manual, { sockets }));
+    const url = `http://127.0.0.1:${server.addr.port}`;
+    let count = 0;
+    for (let n = 0; n < callCount; n++) probes.watch({ url, isReplaced: undefined, onDead: () => count++ });
+    manual.advance(1_000);
+    manual.advance(250);
+    await Promise.all(handshakes);
+    manual.advance(2_750);
+    assert.equal(count, deadCount);
+  }
+});

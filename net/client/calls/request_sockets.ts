@@ -52,6 +52,15 @@ export class RequestSockets {
       : response;
   }
 
+  /** Whether a node accepts a WebSocket, which shows that it is alive even if all HTTP connections are busy. */
+  async isAccepted(url: string, signal: AbortSignal): Promise<boolean> {
+    const address = `${url.replace(/^http/, "ws")}/v1/live`;
+    const socket = await this.#open(address, signal, HANDSHAKE_MS_MAX).catch(() => undefined);
+    const isOpen = socket !== undefined && socket.readyState === socket.OPEN;
+    socket?.close();
+    return isOpen;
+  }
+
   /**
    * @param late a socket that is still connecting, because browsers delay handshakes after an outage. If it opens,
    * the HTTP request is aborted, so that the caller's retry uses a socket.

@@ -70,7 +70,16 @@ function fetchOver(sockets: WireSockets): Fetch {
     const { host, pathname } = whole;
     const signal = init.signal ?? new AbortController().signal;
     try {
-      if (pathname === "/livez" || pathname === "/v1/cluster") return await members(sockets, host, signal);
+      if (pathname === "/v1/cluster") return await members(sockets, host, signal);
+      if (pathname === "/livez") {
+        return await sockets.call(
+          host,
+          { kind: "leader" },
+          () => new Response(),
+          signal,
+          true,
+        );
+      }
       const request = toCallRequest(whole, init);
       const response = new CallAnswer(request);
       return await asResponseToCall(

@@ -46,15 +46,17 @@ export class WireSockets {
    *
    * @param complete returns undefined while more messages are expected
    * @param signal closes the connection when aborted, which cancels the request on the node
+   * @param isProbe whether to exceed the limit, because a probe must not wait for the calls that it checks
    */
   async call<T>(
     address: string,
     request: Request,
     complete: (response: Result) => T | undefined,
     signal: AbortSignal,
+    isProbe = false,
   ): Promise<T> {
     if (this.#isClosed) throw invalidArgument("Cannot call: the client is closed");
-    while (this.#busyCount >= this.#countMax) {
+    while (!isProbe && this.#busyCount >= this.#countMax) {
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     }
     this.#busyCount++;

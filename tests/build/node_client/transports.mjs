@@ -221,3 +221,32 @@ test("a global dispatcher has the same effect on both transports", async (contex
   }
   deepStrictEqual(effects[0], effects[1]);
 });
+
+/** Runs `body` with a pool of one connection, which is either the global one or part of a custom `fetch`. */
+function testLimitedPool(name, body) {
+  test(name, { timeout: 120_000 }, async (context) => {
+    const { default: undici } = await import("undici");
+    const stock = undici.getGlobalDispatcher();
+    context.after(() => undici.setGlobalDispatcher(stock));
+    undici.setGlobalDispatcher(new undici.Agent({ connections: 1 }));
+    const dispatcher = new undici.Agent({ connections: 1 });
+    const options = [...Object.values(TRANSPORTS), {
+      fetch: (url, init) => undici.fetch(url, { ...init, dispatcher }),
+    }];
+    await Promise.all(options.map(async (own) => await body(await open(context, own))));
+  });
+}
+
+testLimitedPool(
+  "a call that fills the pool waits for a node that is alive",
+  async ({ db, steps, server }) => {
+    // A probe that is stuck in the pool never arrives.
+    steps.push((response) => server.once("request", () => response.end(RESULT)));
+    equal((await db.execute("DELETE FROM t", [], UNKEYED)).changes, 1);
+  },
+);
+
+testLimitedPool("a call that fills the pool abandons a frozen node", async ({ db, steps, server }) => {
+  steps.push(() => server.removeAllListeners("request").on("request", () => {}));
+  await rejects(db.execute("DELETE FROM t", [], UNKEYED), /stopped responding/);
+});

@@ -9,6 +9,7 @@ import { toStatementJson } from "./values/json_values.ts";
 import { toColumns, toNumber, toRows } from "./values/results.ts";
 import type { QueryOptions, QueryResult, ReadLevel, SqlStatement } from "./values/row_types.ts";
 import { runLongCall, type ToNodeMs } from "./calls/long_call.ts";
+import { onAbort } from "./calls/signals.ts";
 
 /** The key of a `Database`'s target. Modules that `database.ts` imports use it instead of `Database.targetOf`. */
 export const QUERY_TARGET: unique symbol = Symbol("query target");
@@ -54,7 +55,7 @@ export async function queryInto(
   const { signal } = options;
   const cancel = (): void => ended.abort(signal?.reason);
   if (signal?.aborted) cancel();
-  signal?.addEventListener("abort", cancel);
+  const stopListening = onAbort(signal, cancel);
   let failure: { readonly error: unknown } | undefined;
   const fail = (error: unknown): never => {
     failure = { error };
@@ -77,7 +78,7 @@ export async function queryInto(
   } catch (error) {
     throw failure === undefined ? error : failure.error;
   } finally {
-    signal?.removeEventListener("abort", cancel);
+    stopListening();
   }
 }
 

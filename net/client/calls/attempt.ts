@@ -16,6 +16,7 @@ import {
   type Transport,
 } from "./transport/transport.ts";
 import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
+import { onAbort } from "./signals.ts";
 
 /** One logical request, which may take several attempts on different nodes. */
 export interface Call {
@@ -130,8 +131,7 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     reason ??= why;
     exchange?.abort(reason);
   };
-  const abort = (): void => end(signal.reason);
-  signal.addEventListener("abort", abort);
+  const stopListening = onAbort(signal, () => end(signal.reason));
   const stopDeadline = runtime.startTimer(attempt.timeoutMs, () => {
     const message = `No response from ${url} within ${Math.round(attempt.timeoutMs)} ms`;
     end(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));

@@ -1,6 +1,7 @@
 /** Reads response bodies with limits on their size and idle time. */
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
 import type { ChunkSink } from "./transport/transport.ts";
+import { onAbort } from "./signals.ts";
 
 /** Created on first use, because a procedure can import this module. */
 let utf8: InstanceType<typeof TextDecoder> | undefined;
@@ -56,15 +57,16 @@ export function downloadStream(
   let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   let response: Response | undefined;
   let ended = false;
+  let stopListening = (): void => {};
   const end = (reason?: unknown): void => {
     if (ended) return;
     ended = true;
-    options.signal?.removeEventListener("abort", onAbort);
+    stopListening();
     opening.abort(reason);
     reader?.cancel(reason).catch(() => {});
   };
   let fail: (error: unknown) => void = () => {};
-  const onAbort = () => fail(downloadError("cancelled", "the request was aborted", options.signal?.reason));
+  const abort = () => fail(downloadError("cancelled", "the request was aborted", options.signal?.reason));
   return new ReadableStream<Uint8Array>({
     start(controller) {
       fail = (error) => {
@@ -72,8 +74,8 @@ export function downloadStream(
         controller.error(error);
         end(error);
       };
-      if (options.signal?.aborted) onAbort();
-      else options.signal?.addEventListener("abort", onAbort);
+      if (options.signal?.aborted) abort();
+      else stopListening = onAbort(options.signal, abort);
     },
     async pull(controller) {
       try {

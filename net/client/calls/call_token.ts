@@ -1,5 +1,6 @@
 import type { Runtime } from "./runtime.ts";
 import { WalraftError } from "../walraft_error.ts";
+import { onAbort } from "./signals.ts";
 
 /**
  * Returns the current access token, or nothing if there is none. The client calls it once per call, so it
@@ -18,12 +19,11 @@ export async function requestToken(
   refresh: boolean,
   { runtime, timeoutMs, signal }: { runtime: Runtime; timeoutMs: number; signal: AbortSignal },
 ): Promise<string | undefined> {
-  let [onAbort, stopTimer] = [() => {}, () => {}];
+  let [stopListening, stopTimer] = [() => {}, () => {}];
   const stopped = new Promise<undefined>((resolve, reject) => {
-    onAbort = () => resolve(undefined);
+    stopListening = onAbort(signal, () => resolve(undefined));
     stopTimer = runtime.startTimer(timeoutMs, () => reject(new Error("it did not return in time")));
   });
-  signal.addEventListener("abort", onAbort);
   try {
     const token: unknown = await Promise.race([source({ refresh }), stopped]) ?? undefined;
     if (token === undefined || (typeof token === "string" && /^[\x21-\x7e]*$/.test(token))) return token;
@@ -35,7 +35,7 @@ export async function requestToken(
     throw new WalraftError({ code: "unauthorized", message, retry: "safe", mayHaveCommitted: false, cause });
   } finally {
     stopTimer();
-    signal.removeEventListener("abort", onAbort);
+    stopListening();
   }
 }
 

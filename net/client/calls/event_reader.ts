@@ -1,5 +1,6 @@
 /** Reads server-sent events, as defined in section 9.2 of the HTML standard. */
 import { toWalraftError, WalraftError } from "../walraft_error.ts";
+import { onAbort } from "./signals.ts";
 
 export interface ReceivedEvent {
   /** The event type, which defaults to `message`. */
@@ -34,7 +35,7 @@ export async function* readEvents(
   // Canceling the reader ends a pending read.
   const cancel = (): void => void reader.cancel().catch(() => {});
   const [decoder, parser] = [new TextDecoder(), new EventParser(lengthMax)];
-  signal?.addEventListener("abort", cancel);
+  const stopListening = onAbort(signal, cancel);
   try {
     while (!signal?.aborted) {
       let isQuiet = false;
@@ -54,7 +55,7 @@ export async function* readEvents(
       }
     }
   } finally {
-    signal?.removeEventListener("abort", cancel);
+    stopListening();
     cancel();
   }
 }

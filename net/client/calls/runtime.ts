@@ -1,5 +1,6 @@
 import { RequestSockets } from "./request_sockets.ts";
 import { NodePool } from "./transport/node_pool.ts";
+import { onAbort } from "./signals.ts";
 
 /**
  * The function that sends the client's HTTP requests. It need not use the network; for example, it can call a
@@ -104,11 +105,11 @@ export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Run
         if (signal.aborted) return resolve();
         const end = () => {
           stop();
-          signal.removeEventListener("abort", end);
+          stopListening();
           resolve();
         };
         const stop = startTimer(ms, end);
-        signal.addEventListener("abort", end);
+        const stopListening = onAbort(signal, end);
       }),
     random: () => Math.random(),
     newIdempotencyKey: newKey,

@@ -11,6 +11,7 @@ import {
   type WorkerSettings,
 } from "./job_source.ts";
 import type { WaitForDatabases } from "./job_wait.ts";
+import { onAbort } from "../calls/signals.ts";
 
 /** Receives an error that affects only one database. */
 export type DatabaseErrorListener = (error: WalraftError, database: string) => void;
@@ -72,11 +73,11 @@ export class PatternSource<Data> implements JobSource<Data> {
     const ended = new AbortController();
     this.#settings = { ...settings, signal: ended.signal };
     this.#stop = () => {
-      settings.signal.removeEventListener("abort", this.#stop);
+      stopListening();
       ended.abort();
       this.#wake();
     };
-    settings.signal.addEventListener("abort", this.#stop);
+    const stopListening = onAbort(settings.signal, this.#stop);
     if (settings.signal.aborted) this.#stop();
   }
 

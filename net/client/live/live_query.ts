@@ -7,6 +7,7 @@ import type { SqlStatement } from "../values/row_types.ts";
 import type { WalraftError } from "../walraft_error.ts";
 import type { LiveRouter, OwnedSubscription } from "./live_router.ts";
 import type { LiveOptions, LiveQuery } from "./live_types.ts";
+import { onAbort } from "../calls/signals.ts";
 
 /** A database handle and its client's subscriptions. */
 export interface LiveTarget {
@@ -25,7 +26,7 @@ export function subscribe(
     stop();
     onEnd(trace.place(error));
   };
-  const onAbort = (): void => end();
+  const stops = signals.map((signal) => onAbort(signal, () => end()));
   const unsubscribe = router.subscribe({
     fields: { database: owner.name, ...fields },
     owner,
@@ -34,10 +35,9 @@ export function subscribe(
   });
   const stop = (): void => {
     unsubscribe();
-    for (const signal of signals) signal?.removeEventListener("abort", onAbort);
+    for (const stopListening of stops) stopListening();
   };
-  for (const signal of signals) signal?.addEventListener("abort", onAbort);
-  if (signals.some((signal) => signal?.aborted)) onAbort();
+  if (signals.some((signal) => signal?.aborted)) end();
   return stop;
 }
 

@@ -6,6 +6,7 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { Client } from "../client.ts";
 import { local } from "../procedures/local/local.ts";
 import { sql } from "../values/sql_tag.ts";
+import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
 
 const COUNT = 1_200;
 const SCHEMA =
@@ -132,4 +133,22 @@ Deno.test("a stream binds the values that its parameters had when it was created
       deepStrictEqual(await Array.fromAsync(rows), [{ a: 1 }]);
     }
     await tx.rollback();
+  }));
+
+Deno.test("an unfinished stream leaves no timer when its transaction ends", () =>
+  ClientCluster.with(1, SCHEMA, async ({ runtime }) => {
+    const manual = new ManualRuntime();
+    manual.fetch = runtime.fetch;
+    const db = new Client("http://127.0.0.1:8001", {}, manual).database("main");
+    for (const ending of ["commit", "rollback", "abort", "early"] as const) {
+      const controller = new AbortController();
+      const tx = await db.begin({ mode: "read", signal: controller.signal });
+      const first = tx.stream(LARGE).next();
+      if (ending !== "early") await first;
+      if (ending === "abort") controller.abort();
+      else await tx[ending === "commit" ? ending : "rollback"]();
+      await first;
+      ok(!manual.dueInMs.includes(20_000), ending);
+      await tx.rollback();
+    }
   }));

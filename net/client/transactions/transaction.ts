@@ -52,7 +52,7 @@ export type TransactionCallOptions = Omit<RunOptions, "asOf" | "dryRun" | "idemp
 /** The CLI runs transactions on its own stream, which has no settings and returns whole results. */
 type Stream = Pick<TransactionStream, "run"> & Partial<Pick<TransactionStream, "send">>;
 
-interface Settings extends ReportTarget, Partial<Pick<TransactionTarget, "guard">> {
+interface Settings extends ReportTarget, Partial<Pick<TransactionTarget, "guard" | "signal">> {
   readonly runner: { readonly runtime: Runtime };
   readonly defaults: ValueDefaults & ReportTarget["defaults"];
 }
@@ -63,6 +63,8 @@ export class Transaction {
   readonly #settings: Settings;
   #last: Promise<unknown> = Promise.resolve();
   #isOver = false;
+  /** Created for the first stream, because that is slow in Node.js. */
+  #ended: AbortController | undefined;
   /** Adds jobs with `tx.jobs.add(…)`. They are enqueued only if the transaction commits. */
   readonly jobs: JobAdder = transactionJobs((sql, values) => this.run(sql, values));
 
@@ -148,6 +150,7 @@ export class Transaction {
         send: (request) => this.#inTurn(() => this.#stream.send!(request, deadline())),
         runtime,
         signal,
+        endSignals: [(this.#ended ??= new AbortController()).signal, settings.signal],
       }, options);
     });
   }
@@ -251,6 +254,7 @@ export class Transaction {
   /** Makes any further calls fail, and resolves when the calls in flight have finished. */
   async end(): Promise<void> {
     this.#isOver = true;
+    this.#ended?.abort();
     await this.#last;
   }
 }

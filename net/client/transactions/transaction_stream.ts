@@ -3,7 +3,7 @@ import type { Call, Json } from "../calls/attempt.ts";
 import { reported } from "../call_reports.ts";
 import { CallTrace } from "../calls/call_trace.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
-import { cancelledBy, eitherSignal } from "../calls/signals.ts";
+import { cancelledBy, eitherSignal, onAbort } from "../calls/signals.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
@@ -70,14 +70,13 @@ export class TransactionStream {
   #watch(signal: AbortSignal): Promise<never> {
     const trace = new CallTrace();
     return new Promise((_, reject) => {
-      const onAbort = (): void => {
+      const abort = (): void => {
         reject(this.#end(trace.place(cancelledBy(signal)), false));
         // A request that is in flight fails too, and then rolls back.
         if (!this.#isSending) void this.rollback();
       };
-      if (signal.aborted) return onAbort();
-      signal.addEventListener("abort", onAbort);
-      this.#stopWatching = () => signal.removeEventListener("abort", onAbort);
+      if (signal.aborted) return abort();
+      this.#stopWatching = onAbort(signal, abort);
     });
   }
 

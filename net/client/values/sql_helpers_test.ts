@@ -1,4 +1,4 @@
-import { deepStrictEqual, equal, throws } from "node:assert/strict";
+import { deepStrictEqual, equal, rejects, throws } from "node:assert/strict";
 import fc from "fast-check";
 import { local } from "../procedures/local/local.ts";
 import { sql } from "./sql_tag.ts";
@@ -50,5 +50,17 @@ Deno.test("sql.search() finds rows with all words, and FTS5 accepts any text", a
   const texts = fc.string({ unit: fc.constantFrom(...`"'*^:+-(){}, \0é`, "NEAR", "OR") });
   for (const text of fc.sample(texts, { seed: 1, numRuns: 100 })) equal(await find(text, true), "");
   throws(() => sql.search(null as never), /pass a string/);
+  db.close();
+});
+
+Deno.test("sql.search() works without phrases if the words are split as the manual shows", async () => {
+  const db = local();
+  await db.batch([
+    "CREATE VIRTUAL TABLE doc USING fts5 (t, detail=none)",
+    "INSERT INTO doc VALUES ('red t-shirt')",
+  ]);
+  const find = (text: string) => db.first(sql`SELECT rowid FROM doc WHERE doc MATCH ${sql.search(text)}`);
+  await rejects(find("t-shirt!"), /phrase queries are not supported/);
+  deepStrictEqual(await find("t-shirt!".replace(/[^\p{L}\p{N}]+/gu, " ")), { rowid: 1 });
   db.close();
 });

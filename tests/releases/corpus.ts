@@ -3,6 +3,7 @@ import { CLIENT_PROGRAMS } from "./programs/client.ts";
 import { COMMAND_PROGRAMS } from "./programs/commands.ts";
 import { FAULT_PROGRAMS } from "./programs/faults.ts";
 import { MIGRATION_PROGRAMS } from "./programs/migrations.ts";
+import { POOL_PROGRAMS } from "./programs/pools.ts";
 import { SCRIPT_PROGRAMS } from "./programs/scripts.ts";
 
 export const CORPUS: readonly Program[] = [
@@ -10,5 +11,6 @@ export const CORPUS: readonly Program[] = [
   ...MIGRATION_PROGRAMS,
   ...COMMAND_PROGRAMS,
   ...CLIENT_PROGRAMS,
+  ...POOL_PROGRAMS,
   ...FAULT_PROGRAMS,
 ];

@@ -2,6 +2,7 @@
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { ShellSession } from "../../net/cli/shell/shell_session.ts";
 import { Client } from "../../net/client/client.ts";
+import { WalraftDialect } from "../../net/client/orm/kysely.ts";
 import { local, procedures } from "../../net/client/procedures/mod.ts";
 import { moreFacts } from "../../net/client/procedures/more_facts.ts";
 import { ScriptConnection } from "../../net/client/scripts/script_runner.ts";
@@ -12,6 +13,7 @@ export interface ClientModules {
   readonly Client: typeof Client;
   readonly ScriptConnection: typeof ScriptConnection;
   readonly ShellSession: typeof ShellSession;
+  readonly WalraftDialect: typeof WalraftDialect;
   readonly local: typeof local;
   readonly moreFacts: typeof moreFacts;
   readonly procedures: typeof procedures;
@@ -24,6 +26,7 @@ export const PRESENT_MODULES: ClientModules = {
   Client,
   ScriptConnection,
   ShellSession,
+  WalraftDialect,
   local,
   moreFacts,
   procedures,
@@ -37,6 +40,7 @@ const RELEASED_PATHS: readonly string[] = [
   "cli/command_line.ts",
   "cli/shell/shell_session.ts",
   "client/mod.ts",
+  "client/orm/kysely.ts",
   "client/procedures/mod.ts",
   "client/procedures/more_facts.ts",
   "client/scripts/script_runner.ts",

@@ -6,6 +6,7 @@ import type { ClusterLink } from "./cluster_link.ts";
 import { type KnownCluster, wrongCluster } from "./known_cluster.ts";
 import { isRedirect, PermanentFailure, redirectFailure, rejectionFailure } from "./permanent_failures.ts";
 import { type ProbeOptions, type Probes, respondsWithoutCors } from "./probe.ts";
+import { readAheadIfSlow } from "./read_ahead.ts";
 import type { Runtime } from "./runtime.ts";
 import {
   type ChunkSink,
@@ -145,6 +146,8 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     patienceMs: call.patienceMs,
     outlastsPauses: outlastsPauses(call),
   });
+  // A long poll is slow by design.
+  const stopReadAhead = call.waits && !attempt.wantsStream ? undefined : readAheadIfSlow(runtime);
   const chunks: Uint8Array[] = [];
   let response: ResponseHead;
   let request: NodeRequest | undefined;
@@ -167,7 +170,8 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
   } finally {
     stopDeadline();
     stopProbe();
-    signal.removeEventListener("abort", abort);
+    stopReadAhead?.();
+    stopListening();
   }
   if (response.ok && attempt.wantsStream) return response as Response;
   return toResponse(attempt, response, joinedText(chunks));

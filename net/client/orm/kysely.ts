@@ -20,6 +20,7 @@ import {
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
+import { READS_AHEAD } from "../calls/read_ahead.ts";
 import type { Database } from "../database.ts";
 import type { ExplicitTransaction } from "../transactions/explicit_transaction.ts";
 import { isCertainlyRead } from "../values/call_arguments.ts";
@@ -174,9 +175,11 @@ class Connection implements DatabaseConnection {
     if (!isCertainlyRead(query.sql)) return yield await this.#run<Row>(query);
     await this.#rejectIfLate();
     const transaction = this.#attempt ?? this.#own;
+    // Kysely's users expect a call inside the loop to work, even if their HTTP pool has no other connection.
+    const options = { [READS_AHEAD]: true, ...signal && { signal } };
     // An abort would end the transaction, whereas Kysely only abandons the stream.
     const stream = transaction?.stream<Row & object>(query.sql, query.parameters as SqlParameters) ??
-      this.database.stream<Row & object>(query.sql, query.parameters as SqlParameters, signal && { signal });
+      this.database.stream<Row & object>(query.sql, query.parameters as SqlParameters, options);
     const rows: Row[] = [];
     let hasYielded = false;
     try {

@@ -3,6 +3,7 @@ import type { Call } from "../calls/attempt.ts";
 import { downloadStream, joinedText } from "../calls/bounded_body.ts";
 import type { CallTrace } from "../calls/call_trace.ts";
 import { streamLost } from "../calls/event_reader.ts";
+import { type BodyReader, readingAhead, READS_AHEAD } from "../calls/read_ahead.ts";
 import { pauseMs } from "../calls/retry.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";
 import { type QueryTarget, toQueryCall } from "../query_calls.ts";
@@ -17,6 +18,8 @@ const FIRST_BATCH_BYTES = 256 * 1024;
 const IDLE_MS_MIN = 8_000;
 /** Each run can be expensive, so a stream that is lost before its first row gets only a few. */
 const RUNS_MAX = 3;
+/** A node's limit for a buffered result. Every result that `query` could return fits. */
+const READ_AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 const NEWLINE = 0x0a;
 const CLOSING_BRACE = 0x7d;
 
@@ -48,9 +51,12 @@ async function* batchesOf<Row extends object>(
       idleMs: Math.max(call.timeoutMs, IDLE_MS_MIN),
       startTimer: (ms, callback) => runner.runtime.startTimer(ms, callback),
     });
+    const reader = READS_AHEAD in options
+      ? readingAhead(body.getReader(), READ_AHEAD_BYTES_MAX)
+      : body.getReader();
     const result = new RowLines<Row>(options);
     try {
-      for await (const lines of completeLines(body, runner.answerBytesMax)) {
+      for await (const lines of completeLines(reader, runner.answerBytesMax)) {
         const rows = result.parse(lines);
         if (rows.length > 0) mayRerun = false;
         yield rows;
@@ -68,10 +74,9 @@ async function* batchesOf<Row extends object>(
 
 /** Yields the body in runs of complete lines, and reads only when it is asked for more. */
 async function* completeLines(
-  body: ReadableStream<Uint8Array>,
+  reader: BodyReader,
   lineBytesMax: number,
 ): AsyncGenerator<string> {
-  const reader = body.getReader();
   let chunks: Uint8Array[] = [];
   let totalBytes = 0;
   let lineBytes = 0;

@@ -5,6 +5,7 @@ import { serverFixture } from "../../tests/support/http_fixture.ts";
 import { errorResponse } from "../server/http/error_response.ts";
 import { type Client, connect } from "./client.ts";
 import { isWalraftError } from "./walraft_error.ts";
+import { until } from "../../tests/support/waits.ts";
 
 async function withServer(
   run: (client: Client, node: ReturnType<typeof serverFixture>["node"]) => Promise<void>,
@@ -93,7 +94,7 @@ Deno.test("the client and the server agree on databases, files and members", asy
     assert.match((await client.database("third").backupLink()).path, /^\/v1\/links\/1-/);
     assert.deepEqual(node.databases.get("second"), file);
     assert.equal((await new Response(client.database("main").backup()).bytes()).length, 116);
-    assert.equal(node.backupReleased, true);
+    await until(() => node.backupReleased, "the backup to be released");
     assert.deepEqual(await client.database("second").checkpoint({ mode: "full", timeoutMs: 9_000 }), {
       checkpointIndex: 11,
       complete: true,

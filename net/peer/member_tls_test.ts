@@ -68,7 +68,8 @@ Deno.test("TcpTransport identifies members by their certificate names", async ()
   const one = await memberTls(authority, "one");
   const two = await memberTls(authority, "two");
   two.owners.update({ members: [{ id: 3, certificateName: "one" }] });
-  const harness = new TcpHarness();
+  // The harness cannot see the bytes in flight inside TLS, so time may pass during a handshake.
+  const harness = new TcpHarness({ timing: { openMs: 1e9 } });
   await harness.start(1, new Recorder(), { tls: one });
   await harness.start(2, new Recorder(), { tls: two });
   harness.connect(1, [2]);
@@ -76,7 +77,7 @@ Deno.test("TcpTransport identifies members by their certificate names", async ()
   const warnings = () => ["access_refused", "peer_refused"].map((name) => harness.eventsNamed(name)[0]);
   await harness.until("node 1 is rejected", () => harness.eventsNamed("peer_not_accepted").length > 0);
   equal(warnings().some(Boolean), false);
-  await harness.until("both nodes warn", () => warnings().every(Boolean), 50);
+  await harness.advanceUntil("both nodes warn", () => warnings().every(Boolean), 50);
   for (const each of warnings()) match(`${each?.facts.text}`, /one is the certificate of member 3, not 1/);
   await harness.close();
 

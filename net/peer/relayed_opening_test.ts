@@ -21,7 +21,8 @@ class Relay {
   }
 
   async say(bytes: Uint8Array): Promise<void> {
-    for (const socket of this.#towardsTarget) await writeAll(socket, bytes);
+    // The first forged frame may end the other connections.
+    await Promise.allSettled(this.#towardsTarget.map((socket) => writeAll(socket, bytes)));
   }
 
   close(): void {

@@ -11,6 +11,7 @@ import type { Channel } from "./wire/hello.ts";
 import { encodeMessage } from "./wire/message_codec.ts";
 import { encodeRequest } from "./wire/call_codec.ts";
 import { writeAll } from "../common/tcp/byte_stream.ts";
+import { PEER_TIMING } from "./timing.ts";
 
 /** A test-controlled peer that can misbehave in ways that a real node does not. */
 class Puppet {
@@ -104,7 +105,9 @@ withMember("TcpTransport closes a connection after a bit flip", async (harness, 
   const good = frameBytes(encodeMessage(append(2, 1, 0, 50)));
   for (const offset of [5, 8, 9, 20, good.byteLength - 1]) {
     const puppet = await Puppet.open(port, 2, 1, "raft");
+    const before = heard.messages.length;
     await puppet.writeBytes(good);
+    await harness.until("the valid message arrives", () => heard.messages.length > before);
     const bad = good.slice();
     const view = new DataView(bad.buffer);
     view.setUint8(offset, view.getUint8(offset) ^ 0x10);
@@ -171,7 +174,7 @@ withMember(
     const puppet = await Puppet.open(port, 2, 1, "raft");
     await puppet.write(encodeFrame(FrameKind.ping, encodeControl([])));
     equal((await puppet.frame())?.kind, FrameKind.pong);
-    await harness.until(
+    await harness.advanceUntil(
       "the connection times out",
       () => harness.eventsNamed("peer_accepted_lost").length > 0,
       100,
@@ -189,18 +192,11 @@ withMember(
   async (harness, _heard, port) => {
     const puppet = await Puppet.open(port, 2, 1, "raft");
     await puppet.writeBytes(new Uint8Array([0, 0, 1, 0, 0, 0, 0, 0]));
-    let isOver = false;
-    const trickle = async () => {
-      while (!isOver) {
-        await puppet.writeBytes(new Uint8Array(1)).catch(() => {});
-        await new Promise((resolve) => setTimeout(resolve, 1));
-      }
-    };
-    const trickling = trickle();
     const lost = () => harness.eventsNamed("peer_accepted_lost");
-    await harness.until("the frame times out", () => lost().length > 0, 200);
-    isOver = true;
-    await trickling;
+    for (let seconds = 0; seconds < 120 && lost().length === 0; seconds++) {
+      await puppet.writeBytes(new Uint8Array(1));
+      await harness.pass(1_000);
+    }
     deepEqual([lost()[0]?.facts["kind"], lost()[0]?.facts["text"]], [
       "violation",
       "A frame was not finished in 60000 ms",
@@ -217,7 +213,7 @@ withMember(
     const ended = slow.ended().then(() => {
       isEnded = true;
     });
-    await harness.until("the handshake times out", () => isEnded, 100);
+    await harness.advanceUntil("the handshake times out", () => isEnded, 100);
     await ended;
     ok(harness.clock.nowMs() >= 5_000);
     slow.close();
@@ -263,7 +259,10 @@ withMember(
     const unauthenticated = Array.from({ length: 12 }, stranger);
     await harness.until("the listener is full", () => harness.eventsNamed("peer_listener_full").length > 0);
     for (let index = 1; index <= 5; index++) {
-      const member = await settle(harness, Puppet.open(port, 2, 1, "raft"));
+      let isSettled = false;
+      const opening = Puppet.open(port, 2, 1, "raft").finally(() => isSettled = true);
+      // A crowded listener pauses between connections.
+      const [member] = await Promise.all([opening, harness.advanceUntil("it is accepted", () => isSettled)]);
       await member.write(encodeMessage(heartbeat(2, 1, index)));
       await harness.until("the member's message arrives", () => heard.messages.length === index);
       member.close();
@@ -329,7 +328,7 @@ withMember(
     for (let round = 1; round <= 1_000; round++) transport.send(heartbeat(1, 2, round));
     ok(transport.queuedBytes - before < 100);
     // The unresponsive connection times out, which clears the queue.
-    await harness.until(
+    await harness.advanceUntil(
       "the connection times out",
       () => harness.eventsNamed("peer_connection_lost").length > 0,
       100,
@@ -356,7 +355,7 @@ withMember("TcpTransport fails calls to an unresponsive peer within a second of 
   await harness.pass(1);
   const sinceMs = harness.clock.nowMs();
   transport.doubt(2);
-  await harness.until(
+  await harness.advanceUntil(
     "the connection times out",
     () => harness.eventsNamed("peer_connection_lost").length > 0,
     50,
@@ -417,8 +416,8 @@ withMember(
     await settle(harness, early);
     // No connection attempt is in progress, so this call fails immediately.
     await rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "no_leader" });
-    const puppets: Puppet[] = [];
-    while (puppets.length < 2) puppets.push(new Puppet(await settle(harness, listener.accept())));
+    await harness.pass(PEER_TIMING.backoffMsMax);
+    const puppets = [new Puppet(await listener.accept()), new Puppet(await listener.accept())];
     const waited = rejects(transport.call(2, "write", new Uint8Array(1), 60_000), { code: "commit_unknown" });
     for (const puppet of puppets) {
       await puppet.shake(
@@ -479,7 +478,7 @@ withMember(
     for (const byte of frameBytes(encodeMessage(append(2, 1, 0, 50))).subarray(0, 3)) {
       const before = traffic.receivedBytes;
       await puppet.writeBytes(Uint8Array.of(byte));
-      await harness.until("the byte arrives", () => traffic.receivedBytes > before, 0);
+      await harness.until("the byte arrives", () => traffic.receivedBytes > before);
       await harness.pass(1_000);
     }
     await puppet.until(FrameKind.pong);

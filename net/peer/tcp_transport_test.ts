@@ -22,11 +22,11 @@ withHarness("TcpTransport measures the round-trip time with its pings", async (h
   const transport = await harness.start(1, new Recorder());
   await harness.start(2, new Recorder());
   harness.connect(1, [2]);
-  await harness.until("the peer is connected", () => transport.reached().length === 1, 0);
+  await harness.until("the peer is connected", () => transport.reached().length === 1);
   equal(transport.roundTripMs(2), 0);
   // The pong cannot arrive before the test yields, so the clock advances while the ping is in flight.
   for (let ms = 0; ms < 1_600; ms += 100) harness.clock.advance(100);
-  await harness.until("the pong arrives", () => transport.roundTripMs(2) > 0, 0);
+  await harness.until("the pong arrives", () => transport.roundTripMs(2) > 0);
   ok(transport.roundTripMs(2) <= 600, `${transport.roundTripMs(2)} ms`);
   equal(transport.roundTripMs(3), 0);
 });
@@ -41,7 +41,7 @@ withHarness("TcpTransport reports whether a call reached a peer that closes clea
   const call = (method: string) =>
     caller.call(2, method, new Uint8Array(0), 60_000).catch(({ code }) => code);
   const started = call("started");
-  await harness.until("the call is served", () => served.length === 1, 0);
+  await harness.until("the call is served", () => served.length === 1);
   const crossing = call("crossing");
   await peer.close();
   deepEqual([await started, await crossing, served], ["commit_unknown", "no_leader", ["started"]]);
@@ -68,12 +68,12 @@ for (const { title, one, two, code } of MISMATCHES) {
     await harness.start(2, heard, two);
     harness.connect(1, [2]);
     const rejections = () => harness.eventsNamed("peer_refused");
-    await harness.until(
+    await harness.advanceUntil(
       "both channels are rejected",
       () => rejections().length === 2,
       code === "target" ? 50 : 1,
     );
-    await harness.until("time passes", () => harness.clock.nowMs() > 20_000, 250);
+    await harness.advanceUntil("time passes", () => harness.clock.nowMs() > 20_000, 250);
     deepEqual(rejections().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [[code, "call"], [
       code,
       "raft",
@@ -133,7 +133,7 @@ withHarness("TcpTransport redials immediately when the peer dials it", async (ha
   await two.close();
   harness.connect(1, [2]);
   // Keep member 2 down until the backoff reaches its maximum.
-  await harness.until("the backoff is at its maximum", () => harness.clock.nowMs() > 20_000, 250);
+  await harness.advanceUntil("the backoff is at its maximum", () => harness.clock.nowMs() > 20_000, 250);
   await harness.start(2, heardByTwo);
   harness.connect(2, [1]);
   const startedMs = harness.clock.nowMs();
@@ -267,7 +267,7 @@ withHarness(
     );
     deepEqual([...response], [4]);
     two.become({ clusterId: "blue", nodeId: 2, raftAddress: harness.addressOf(2) }, heard);
-    await harness.until("messages arrive", () => {
+    await harness.advanceUntil("messages arrive", () => {
       one.send(heartbeat(1, 2, 1));
       return heard.messages.length > 0;
     });
@@ -276,16 +276,20 @@ withHarness(
 
 withHarness("callOnce() times out", async (harness) => {
   const heard = new Recorder();
-  heard.serve = () => new Promise(() => {});
+  const arrival = Promise.withResolvers<void>();
+  heard.serve = () => new Promise(() => arrival.resolve());
   await harness.start(1, heard);
   const options = { timeoutMs: 100, clock: harness.clock, random: TEST_RANDOM };
   const served = callOnce(harness.addressOf(1), "join", new Uint8Array(0), options);
+  await settle(harness, arrival.promise);
+  harness.clock.advance(100);
   await rejects(settle(harness, served), { code: "commit_unknown" });
   const mute = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const accepted = mute.accept();
   const call = callOnce(`127.0.0.1:${mute.addr.port}`, "join", new Uint8Array(0), options);
+  using _socket = await settle(harness, accepted);
+  harness.clock.advance(100);
   await rejects(settle(harness, call), { code: "timeout" });
-  (await accepted).close();
   mute.close();
 });
 

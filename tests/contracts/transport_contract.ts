@@ -8,14 +8,16 @@ import type { NodeId } from "../../core/base/ids.ts";
 import type { Caller, Transport, TransportHandler } from "../../core/base/ports.ts";
 import type { AppendMessage, HeartbeatMessage, Message } from "../../core/raft/message.ts";
 
-/** Runs nodes on one implementation. Time advances only inside `until` and `pass`. */
+/** Runs nodes on one implementation. Time never advances while real I/O is in flight. */
 export interface TransportHarness {
   /** Starts or restarts a node. It may take a short time to become reachable. */
   start(id: NodeId, handler: TransportHandler): Promise<Transport>;
   /** Sets a node's peers. */
   connect(id: NodeId, peers: readonly NodeId[]): void;
-  /** Runs until the condition holds, and fails after a timeout. */
+  /** Delivers messages until the condition holds, and fails after a timeout. */
   until(what: string, condition: () => boolean): Promise<void>;
+  /** Also advances time, for an event that a timer causes. */
+  advanceUntil(what: string, condition: () => boolean): Promise<void>;
   /** Advances time, so that calls can time out. */
   pass(ms: number): Promise<void>;
   /** Closes everything and checks for leaks. */
@@ -226,7 +228,7 @@ function messageContract(withPair: WithPair): void {
       wasEntered ||= isSending;
       heardByOne.unreachable.push(2);
     };
-    await harness.until("the peer is reported unreachable", () => {
+    await harness.advanceUntil("the peer is reported unreachable", () => {
       isSending = true;
       one.send(heartbeat(1, 2, 0));
       isSending = false;
@@ -330,7 +332,7 @@ function lossContract(withPair: WithPair): void {
     "a closed peer is unreachable, and a call to it is safe to retry",
     async ({ harness, one, two, heardByOne }) => {
       await two.close();
-      await harness.until("the peer is reported unreachable", () => {
+      await harness.advanceUntil("the peer is reported unreachable", () => {
         one.send(heartbeat(1, 2, 0));
         return heardByOne.unreachable.length > 0;
       });

@@ -1,5 +1,4 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { setImmediate } from "node:timers";
 import { LIMITS } from "../../core/base/limits.ts";
 import { tupleOf } from "../../net/common/dqlite/parameters.ts";
 import { type Request, RequestType } from "../../net/common/dqlite/request.ts";
@@ -11,6 +10,7 @@ import { ManualClock } from "../support/manual_clock.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
+import { until } from "../support/waits.ts";
 
 const CONNECTIONS = 60;
 const FRAMES_EACH = 12;
@@ -68,11 +68,6 @@ async function sendInChunks(client: WireClient, bytes: Uint8Array, random: Seede
     await client.sendBytes(bytes.subarray(sent, end));
     sent = end;
   }
-}
-
-/** Yields to the event loop until the server has processed enough for `condition` to hold. */
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise<void>((resolve) => void setImmediate(resolve));
 }
 
 Deno.test("the server responds to a corrupt frame or closes the connection, and keeps serving other clients", async () => {
@@ -141,12 +136,12 @@ Deno.test("an oversized, empty or unfinished frame affects only its own connecti
   const unresponsive = await Deno.connect({ hostname: "127.0.0.1", port: wire.server.port });
   const idle = await wire.connect();
   await idle.expect("metadata", { kind: "describe" });
-  await until(() => wire.server.connectionCount === 3 && receivedBytes(wire) === 8);
+  await until(() => wire.server.connectionCount === 3 && receivedBytes(wire) === 8, "the partial frame");
   clock.advance(LIMITS.requestBodyMsMax + 500);
   strictEqual(await slow.frame(), undefined, "a partial frame times out");
   strictEqual(await unresponsive.read(new Uint8Array(1)), null, "a missing handshake times out");
   unresponsive.close();
-  await until(() => receivedBytes(wire) === 0);
+  await until(() => receivedBytes(wire) === 0, "the buffer to be freed");
   clock.advance(24 * 3_600_000);
   await idle.expect("metadata", { kind: "describe" });
   const oneTooMany = new WireNode(wire.node, { clock, limits: { connectionCountMax: 0 } });
@@ -204,7 +199,7 @@ Deno.test("the server survives arbitrary bytes after pipelined requests", async 
     }
     client.close();
   }
-  await until(() => wire.server.connectionCount === 1);
+  await until(() => wire.server.connectionCount === 1, "the connection");
   deepStrictEqual(await intact.values("SELECT 1"), [[1]]);
   deepStrictEqual([wire.failures, wire.server.memory.responses.bytes, receivedBytes(wire)], [[], 0, 0]);
 });

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import { within } from "../support/http_fixture.ts";
+import { within } from "../support/waits.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 

@@ -1,11 +1,11 @@
 /** Tests the parts of concurrent transactions, and of overtaking schema changes, that only MySQL clients meet. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { AS_ROWS } from "../../core/base/settings.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { packet, PacketClient } from "./packet_client.ts";
 import { withServer } from "./with_server.ts";
+import { until } from "../support/waits.ts";
 
 interface Fixture {
   readonly clients: readonly [PacketClient, PacketClient, PacketClient];
@@ -37,7 +37,7 @@ async function errorOf(client: PacketClient, sql: string): Promise<number | unde
 async function untilWaiting({ node }: Fixture, count: number): Promise<void> {
   const waiting = async () =>
     (await node.activity("main")).activities.filter(({ state }) => state === "waits_for_writer");
-  while ((await waiting()).length < count) await sleep(5);
+  await until(async () => (await waiting()).length >= count, `${count} waiting statements`);
 }
 
 test("a statement that waits behind ALTER TABLE is translated again", "OFF", async (fixture) => {

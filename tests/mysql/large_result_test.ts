@@ -56,7 +56,7 @@ Deno.test("large results", async (test) => {
       const done = work();
       let isDone = false;
       done.catch(() => {}).then(() => isDone = true);
-      // Small steps keep the nodes' timeouts far away while the test waits for its sockets.
+      // The clock stands still during socket calls, and small steps keep the nodes' timeouts far away.
       while (!isDone) await cluster.advance(1, 1);
       await done;
       await cluster.until(() => files().length === 0, 1);

@@ -12,32 +12,8 @@ import { HttpServer, type HttpServerLimits } from "../../net/server/http/server.
 import { ManualClock } from "./manual_clock.ts";
 import { openAccess } from "./open_access.ts";
 import { FakeNodeService } from "./fake_node_service.ts";
-
-/** The timeout for an expected event. Only a failing test waits this long. */
-const WAIT_MS = 60_000;
-
-/** Awaits the promise with a timeout, so that a test fails instead of hanging. */
-export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const expired = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`Timed out waiting for ${what}`)), WAIT_MS);
-  });
-  try {
-    return await Promise.race([promise, expired]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/** Calls `act` between event loop turns until `done` returns true. */
-export async function until(done: () => boolean, what: string, act: () => void = () => {}): Promise<void> {
-  const end = Date.now() + WAIT_MS;
-  while (!done()) {
-    if (Date.now() > end) throw new Error(`Timed out waiting for ${what}`);
-    act();
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-}
+import { watchIo } from "./real_io.ts";
+import { within } from "./waits.ts";
 
 /** Creates the HTTP application on a fake node, without sockets. */
 export function appFixture({ token, ...options }: Partial<AppOptions> & { readonly token?: string } = {}) {
@@ -123,6 +99,7 @@ export async function errorOf(fixture: AppFixture, parts: RequestParts) {
 
 /** Starts a loopback server with a manual clock. Call `close` when done. */
 export function serverFixture(handler?: HttpHandler, limits: Partial<HttpServerLimits> = {}) {
+  watchIo();
   const { node, clock, metrics, app } = appFixture();
   const failures: string[] = [];
   const server = new HttpServer({

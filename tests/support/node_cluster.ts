@@ -29,6 +29,8 @@ import { SeededRandom } from "./seeded_random.ts";
 import { CaseFoldingDisk } from "./case_folding_disk.ts";
 import { SimDisk } from "./sim_disk.ts";
 import { MemoryTemporaryDisk } from "./temporary_disk.ts";
+import { isIoInFlight, watchIo } from "./real_io.ts";
+import { untilIoSettles } from "./waits.ts";
 
 export const INLINE_WORK = inlineWork(enginesOf());
 
@@ -46,7 +48,7 @@ export function inlineWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["i
 const STEP_MS = 5;
 /** A wait fails after this many steps, which is ten simulated minutes. */
 const STEPS_MAX = 120_000;
-/** All the steps take less than a second, so the later ones pause in case the test is waiting for a real file. */
+/** A dynamic import is real I/O that cannot be watched, so the later steps pause to let it finish. */
 const STEPS_BEFORE_PAUSES = 60_000;
 const STEPS_PER_PAUSE = 10;
 
@@ -174,6 +176,7 @@ export class NodeCluster {
 
   /** @param clock set if several clusters share one */
   constructor(seed: number, tuning: NodeTuning = {}, clock?: ManualClock) {
+    watchIo();
     this.network = new MemoryNetwork(clock);
     this.#random = new SeededRandom(seed);
     this.#tuning = tuning;
@@ -331,6 +334,7 @@ export class NodeCluster {
 
   async advance(milliseconds: number, stepMs = STEP_MS): Promise<void> {
     for (let passed = 0; passed < milliseconds; passed += stepMs) {
+      if (isIoInFlight()) await untilIoSettles();
       this.network.clock.advance(stepMs);
       await new Promise<void>((resolve) => void setImmediate(resolve));
     }

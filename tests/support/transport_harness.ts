@@ -1,5 +1,5 @@
 /** Runs nodes on a transport implementation with a manual clock. */
-import { equal, fail } from "node:assert/strict";
+import { equal } from "node:assert/strict";
 import { assert, assertDefined } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { PeerAddress, Random, Transport, TransportHandler } from "../../core/base/ports.ts";
@@ -7,8 +7,8 @@ import { TcpTransport, type TcpTransportOptions } from "../../net/peer/tcp_trans
 import type { TransportHarness } from "../contracts/transport_contract.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { MemoryNetwork } from "./memory_transport.ts";
-
-const STEPS_MAX = 5_000;
+import { watchIo } from "./real_io.ts";
+import { advanceUntil, until, untilIoSettles } from "./waits.ts";
 
 /** Waits for one macrotask, so that sockets and promises can make progress. */
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
@@ -35,24 +35,26 @@ abstract class ClockedHarness implements TransportHarness {
     assertDefined(this.transports.get(id), "transport").setPeers(addresses);
   }
 
-  /** @param stepMs how far the clock advances between checks */
-  async until(what: string, condition: () => boolean, stepMs = 1): Promise<void> {
-    for (let step = 0; step < STEPS_MAX; step++) {
-      if (condition()) return;
-      this.clock.advance(stepMs);
-      await turn();
-    }
-    fail(`Timed out waiting until ${what}`);
+  /** Waits without advancing the clock. */
+  until(what: string, condition: () => boolean): Promise<void> {
+    return until(condition, `the time when ${what}`);
+  }
+
+  /** Waits for an event that a timer causes. */
+  advanceUntil(what: string, condition: () => boolean, stepMs = 1): Promise<void> {
+    return advanceUntil(this.clock, stepMs, condition, `the time when ${what}`);
   }
 
   async pass(ms: number): Promise<void> {
+    await untilIoSettles();
     this.clock.advance(ms);
     await turn();
+    await untilIoSettles();
   }
 
   async close(): Promise<void> {
     for (const transport of this.transports.values()) await transport.close();
-    await turn();
+    await this.pass(0);
     this.clock.advance(60_000);
     equal(this.clock.timerCount, 0, "timers leaked");
   }
@@ -65,6 +67,11 @@ export class MemoryHarness extends ClockedHarness {
     const transport = this.network.join(id, handler);
     this.transports.set(id, transport);
     return Promise.resolve(transport);
+  }
+
+  /** This network delivers its messages on the clock. */
+  override until(what: string, condition: () => boolean): Promise<void> {
+    return this.advanceUntil(what, condition);
   }
 
   override addressOf(id: NodeId): string {
@@ -80,6 +87,7 @@ export class TcpHarness extends ClockedHarness {
 
   constructor(options: Partial<TcpTransportOptions> = {}) {
     super();
+    watchIo();
     this.#options = options;
   }
 

@@ -1,6 +1,6 @@
 import { deepStrictEqual, fail, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { freePorts } from "../../../tests/support/free_ports.ts";
-import { until } from "../../../tests/support/http_fixture.ts";
+import { until } from "../../../tests/support/waits.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { queueResetConnections } from "../../../tests/support/reset_connections.ts";
 import { Acceptor } from "./acceptor.ts";

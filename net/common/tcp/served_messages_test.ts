@@ -5,6 +5,7 @@ import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "./message_stream.ts";
 import { ServedMessages } from "./served_messages.ts";
+import { until } from "../../../tests/support/waits.ts";
 
 const UTF8 = { encoder: new TextEncoder(), decoder: new TextDecoder() };
 
@@ -105,7 +106,7 @@ Deno.test("ServedMessages responds in order, continues after errors and reports 
   const client = new Letters("ae", "db");
   const connection = new Capitals(client);
   const over = connection.run();
-  while (client.heard.length < 4) await setImmediate();
+  await until(() => client.heard.length >= 4, "four responses");
   client.leave();
   await over;
   equal(client.heard, "A!!B");
@@ -117,7 +118,7 @@ Deno.test("ServedMessages responds in order, continues after errors and reports 
 Deno.test("ServedMessages closes on request and ignores later messages", async () => {
   const client = new Letters("aqb");
   const over = new Capitals(client).run();
-  while (!client.heard.endsWith(".")) await setImmediate();
+  await until(() => client.heard.endsWith("."), "the last response");
   client.leave();
   await over;
   equal(client.heard, "AQ.");
@@ -126,7 +127,7 @@ Deno.test("ServedMessages closes on request and ignores later messages", async (
 Deno.test("ServedMessages cancels an interrupted request and then serves the interrupting message", async () => {
   const client = new Letters("w", "ib");
   const over = new Capitals(client).run();
-  while (client.heard.length < 3) await setImmediate();
+  await until(() => client.heard.length >= 3, "three responses");
   client.leave();
   await over;
   equal(client.heard, "WIB");

@@ -6,6 +6,7 @@ import { BegunStream, type ByteStream, writeAll } from "./byte_stream.ts";
 import { listen } from "./listen.ts";
 import { type MessageReader, MessageStream } from "./message_stream.ts";
 import { ServerTls } from "./server_tls.ts";
+import { until } from "../../../tests/support/waits.ts";
 
 interface Event {
   readonly name: string;
@@ -95,11 +96,12 @@ Deno.test("ServerTls applies backpressure when the client does not read", async 
     // This limit is larger than any operating system's buffer for a loopback connection.
     while (written < 64 * 1024 * 1024) written += await server.write(part);
   })();
-  let before = -1;
-  while (before !== written) {
+  let [before, stillTurns] = [-1, 0];
+  await until(() => {
+    stillTurns = written > 0 && written === before ? stillTurns + 1 : 0;
     before = written;
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
+    return stillTurns >= 50;
+  }, "the writer to pause");
   ok(written < 64 * 1024 * 1024, "the writer is blocked");
   server.close();
   await rejects(writing);

@@ -5,6 +5,8 @@ import { Acceptor, type ServedConnection } from "./acceptor.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { listen } from "./listen.ts";
 import { ServerTls } from "./server_tls.ts";
+import { watchIo } from "../../../tests/support/real_io.ts";
+import { advanceUntil } from "../../../tests/support/waits.ts";
 
 /** Returns a connection that responds with one word and closes. */
 function saying(word: string, stream: ByteStream): ServedConnection {
@@ -22,6 +24,7 @@ async function withPort(
   run: (port: number, authority: string, clock: ManualClock) => Promise<void>,
 ): Promise<void> {
   using authority = await TestAuthority.create();
+  watchIo();
   const clock = new ManualClock();
   const files = await authority.sign("node-1");
   const listener = listen("127.0.0.1", 0, "--http");
@@ -70,10 +73,7 @@ Deno.test("a TLS port closes a connection whose handshake stalls", () =>
     const end = client.read(new Uint8Array(1)).catch(() => null);
     let hasEnded = false;
     void end.then(() => hasEnded = true);
-    while (!hasEnded) {
-      clock.advance(5_000);
-      await new Promise((resolve) => setTimeout(resolve, 1));
-    }
+    await advanceUntil(clock, 5_000, () => hasEnded, "the connection to close");
     equal(await end, null);
     client.close();
   }));

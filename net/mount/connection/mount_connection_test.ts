@@ -3,7 +3,8 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { databaseMoved } from "../../../core/base/failures/move_errors.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { TestAuthority } from "../../../tests/support/certificates.ts";
-import { appFixture, until } from "../../../tests/support/http_fixture.ts";
+import { appFixture } from "../../../tests/support/http_fixture.ts";
+import { until } from "../../../tests/support/waits.ts";
 import { mountRequest } from "../../../tests/support/mounted_file.ts";
 import { selfSigned } from "../../../tests/support/self_signed.ts";
 import { fetchFrom } from "../../embedded/app_fetch.ts";
@@ -78,12 +79,7 @@ Deno.test("a waiting standby finds the leader, and returns to the other node aft
     acquireMount: () => Promise.reject(new NodeError("database_mounted", "taken")),
   });
   using mounts = connect([follower.url]);
-  let name = "";
-  await until(
-    () => name === "leader",
-    "the leader",
-    () => void mounts.servedBy().then((by) => name = by, () => {}),
-  );
+  await until(async () => await mounts.servedBy().catch(() => "") === "leader", "the leader");
   leader.proxy.send = () => Promise.resolve(new Response("Bad Gateway", { status: 502 }));
   await rejects(mounts.servedBy(), { code: "timeout", message: /status 502/ });
   await rejects(mounts.servedBy(), { code: "database_mounted" });

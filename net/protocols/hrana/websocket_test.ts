@@ -5,7 +5,8 @@ import { assertDefined } from "../../../core/base/assert.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { request, serverFixture, within } from "../../../tests/support/http_fixture.ts";
+import { request, serverFixture } from "../../../tests/support/http_fixture.ts";
+import { until, within } from "../../../tests/support/waits.ts";
 import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { UpgradedConnection } from "../../server/http/http_message.ts";
 import { ReceivedMessages } from "../../server/http/received_messages.ts";
@@ -111,10 +112,8 @@ Deno.test("a client receives the close reason for a rejected message while it is
     match(event.reason, reason);
   }
   await server.close();
-  deepStrictEqual([rooms.early.unauthenticated.bytes, rooms.full.requests.bytes], [
-    0,
-    rooms.full.requests.bytesMax,
-  ]);
+  await until(() => rooms.early.unauthenticated.bytes === 0, "the partial message to be freed");
+  equal(rooms.full.requests.bytes, rooms.full.requests.bytesMax);
 });
 
 Deno.test("a client that disconnects before authentication completes leaks no memory", async () => {

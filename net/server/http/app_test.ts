@@ -24,8 +24,8 @@ import {
   request,
   type RequestParts,
   send,
-  until,
 } from "../../../tests/support/http_fixture.ts";
+import { until } from "../../../tests/support/waits.ts";
 import type { BodyReader } from "./http_message.ts";
 
 /** Returns a body that arrives in chunks. */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import golden from "../../../tests/formats/v1/socket_requests.json" with { type: "json" };
-import { appFixture, request, serverFixture, until } from "../../../tests/support/http_fixture.ts";
+import { appFixture, request, serverFixture } from "../../../tests/support/http_fixture.ts";
+import { until } from "../../../tests/support/waits.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { RequestSockets } from "../../client/calls/request_sockets.ts";
 import { type Runtime, webRuntime } from "../../client/calls/runtime.ts";

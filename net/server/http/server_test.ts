@@ -2,13 +2,8 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { ErrorResponse } from "../api/response_schemas.ts";
-import {
-  type RawClient,
-  type RawResponse,
-  serverFixture,
-  until,
-  within,
-} from "../../../tests/support/http_fixture.ts";
+import { type RawClient, type RawResponse, serverFixture } from "../../../tests/support/http_fixture.ts";
+import { advanceUntil, until, untilIoSettles, within } from "../../../tests/support/waits.ts";
 import type { HttpHandler, HttpRequest } from "./http_message.ts";
 
 type Fixture = ReturnType<typeof serverFixture>;
@@ -225,7 +220,7 @@ Deno.test("a slow head gets 408 and the connection is closed", () =>
       await client.send(GET.slice(0, -1));
       let response: RawResponse | undefined;
       const responded = client.response().then((each) => response = each);
-      await until(() => response !== undefined, "the rejection", () => clock.advance(1_000));
+      await advanceUntil(clock, 1_000, () => response !== undefined, "the rejection");
       assert.equal((await responded).status, 408);
       assert.equal(errorOf(await responded).code, "request_timeout");
       await client.endWriting();
@@ -249,8 +244,9 @@ Deno.test("the head timeout starts at the first byte, and trickling does not ext
       while (!isResponded && drips < 1_000) {
         await client.send("x: y\r\n");
         drips++;
+        await untilIoSettles();
         clock.advance(500);
-        await new Promise((resolve) => setTimeout(resolve, 0));
+        await untilIoSettles();
       }
       assert.equal((await responded).status, 408);
       assert(drips < 100, `rejected after ${drips} drips`);
@@ -265,7 +261,7 @@ Deno.test("a stalled body gets a 408 that names the limit, and the connection is
     await client.send(post(`{"sql":"x"}`).slice(0, -1));
     let response: RawResponse | undefined;
     const responded = client.response().then((each) => response = each);
-    await until(() => response !== undefined, "the rejection", () => clock.advance(5_000));
+    await advanceUntil(clock, 5_000, () => response !== undefined, "the rejection");
     assert.equal((await responded).status, 408);
     assert.deepEqual(errorOf(await responded).limit, { name: "request_body_ms", value: 60_000 });
     await client.endWriting();
@@ -283,9 +279,9 @@ Deno.test("an idle connection is closed without a response after the idle timeou
     clock.advance(74_000);
     await used.send(GET);
     assert.equal((await used.response()).status, 200);
-    await until(() => metrics.connections === 1, "the idle one to close", () => clock.advance(300));
+    await advanceUntil(clock, 300, () => metrics.connections === 1, "the idle one to close");
     await expectClosed(fresh);
-    await until(() => metrics.connections === 0, "the other one to close", () => clock.advance(10_000));
+    await advanceUntil(clock, 10_000, () => metrics.connections === 0, "the other one to close");
     await expectClosed(used);
   }));
 
@@ -348,7 +344,7 @@ Deno.test("a client that does not read its response is disconnected after the wr
     const client = await connect();
     await client.send(GET);
     await until(() => metrics.responses.bytes === LARGE.length, "the response to start");
-    await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(5_000));
+    await advanceUntil(clock, 5_000, () => metrics.connections === 0, "the connection to be cut");
     assert.equal(metrics.responses.bytes, 0);
   }, () => Promise.resolve({ status: 200, headers: [], body: [LARGE] })));
 
@@ -363,7 +359,7 @@ Deno.test("a chunked response can extend the write timeout", () => {
     await (await connect()).send(GET);
     await until(() => isWriting, "the response to start");
     const startMs = clock.nowMs();
-    await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(10_000));
+    await advanceUntil(clock, 10_000, () => metrics.connections === 0, "the connection to be cut");
     assert.ok(clock.nowMs() - startMs >= body.pauseMsMax);
   }, () => Promise.resolve({ status: 200, headers: [], body }));
 });
@@ -405,10 +401,11 @@ Deno.test("a stream waits for a slow reader, and is released when the reader lea
     await client.send(GET);
     let before = -1;
     let stillTurns = 0;
-    await until(() => stillTurns >= 10, "the source to pause", () => {
+    await until(() => {
       stillTurns = produced > 0 && produced === before ? stillTurns + 1 : 0;
       before = produced;
-    });
+      return stillTurns >= 10;
+    }, "the source to pause");
     assert(produced < 32, `${produced} chunks made for a client that has read none`);
     client.close();
     await until(() => isReleased, "the stream to be released");
@@ -653,7 +650,7 @@ Deno.test("an upload may pause for its whole timeout", () =>
     );
     let response: RawResponse | undefined;
     const responded = client.response().then((each) => response = each);
-    await until(() => response !== undefined, "the rejection", () => clock.advance(5_000));
+    await advanceUntil(clock, 5_000, () => response !== undefined, "the rejection");
     assert.deepEqual(errorOf(await responded).limit, { name: "request_body_ms", value: 200_000 });
   }));
 
@@ -664,6 +661,6 @@ Deno.test("a download may pause for the longest request timeout", () =>
     await client.send("GET /v1/databases/main/backup HTTP/1.1\r\nhost: localhost\r\n\r\n");
     await until(() => node.calls.some((call) => call.startsWith("backup")), "the response to start");
     const startMs = clock.nowMs();
-    await until(() => metrics.connections === 0, "the connection to be cut", () => clock.advance(30_000));
+    await advanceUntil(clock, 30_000, () => metrics.connections === 0, "the connection to be cut");
     assert.ok(clock.nowMs() - startMs >= LIMITS.requestMsMax);
   }));

@@ -1,6 +1,5 @@
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { setTimeout as sleep } from "node:timers/promises";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -14,6 +13,7 @@ import { KnownTables } from "../../protocols/mysql/tables/known_tables.ts";
 import { digestOf } from "../access/tokens.ts";
 import { LOCAL_HEADER } from "./relay_protocol.ts";
 import { isLocalLink } from "./relay_server.ts";
+import { until } from "../../../tests/support/waits.ts";
 
 const INSERT = "INSERT INTO t VALUES (1)";
 const COUNT = "SELECT count(*) FROM t";
@@ -251,7 +251,8 @@ Deno.test("a relayed MySQL client learns of a new table that refers to one that 
   await admin.write("CREATE TABLE parent (id INTEGER PRIMARY KEY)");
   deepStrictEqual(await children(), []);
   await admin.write("CREATE TABLE child (id REFERENCES parent (id))");
-  await sleep(1_050);
+  // The cache of definitions expires in real time.
+  await until(async () => (await children()).length > 0, "the cached definition to expire");
   deepStrictEqual(await children(), ["child"]);
 });
 

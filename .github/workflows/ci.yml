@@ -12,7 +12,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 150
     # .ci/run installs Debian packages as root. The container test needs privileges to create namespaces.
     container:
       image: node:24-trixie
@@ -33,7 +33,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.ref_type != 'tag'
         run: .ci/run
-      # The release job depends on this one, so a release requires every test.
+      # The release job depends on this one, so a release requires every test file.
       - if: github.ref_type == 'tag'
         run: .ci/run --full
 

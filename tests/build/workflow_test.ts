@@ -6,9 +6,9 @@ const ignore = await isMissing("actionlint", {
   version: /\d+\.\d+/,
 });
 
-Deno.test("actionlint accepts the GitHub Actions workflow", { ignore }, async () => {
+Deno.test("actionlint accepts the GitHub Actions workflows", { ignore }, async () => {
   const { code, stdout, stderr } = await new Deno.Command("actionlint", {
-    args: [".github/workflows/ci.yml"],
+    args: [".github/workflows/ci.yml", ".github/workflows/soak.yml"],
     cwd: new URL("../../", import.meta.url),
   }).output();
   assert.equal(code, 0, [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join(""));

@@ -19,7 +19,7 @@ Deno.test("random kill -9 under load loses no acknowledged write and duplicates 
   const said = `${lines.join("\n")}\n${JSON.stringify(report)}`;
   ok(report.kills >= ROUNDS, said);
   ok(report.writes.done > 10 * ROUNDS && report.reads > ROUNDS && report.replays > ROUNDS, said);
-  // Only the full run, with its fixed seed, is certain to reach each of the following cases.
+  // Only the soak, with its fixed seed, is certain to reach each of the following cases.
   if (isRotating) return;
   ok(servingRounds === 0 || Object.values(report.servingFaults).every((count) => count > 0), said);
   // The run proves little unless it included unknown outcomes, checkpoints, log compaction and snapshots.

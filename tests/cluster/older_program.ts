@@ -3,7 +3,7 @@ import { fail } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { rotating } from "../support/rotation.ts";
+import { inPart, isRotating, rotating } from "../support/rotation.ts";
 import { sharedDirectory } from "../support/shared_directory.ts";
 
 /** The first two releases both report version 0.1.0. */
@@ -37,10 +37,9 @@ export const RELEASES_TO_0_2: readonly string[] = RELEASES.slice(0, RELEASES.ind
 export const RELEASES_FROM_0_3: readonly string[] = RELEASES.slice(RELEASES.indexOf(RELEASE_0_3));
 
 /** The releases that this run covers. A rotating run covers the newest release and one older one. */
-export const COVERED_RELEASES: readonly string[] = [
-  ...rotating("older releases", RELEASES.slice(0, -1), 1),
-  ...RELEASES.slice(-1),
-];
+export const COVERED_RELEASES: readonly string[] = isRotating
+  ? [...rotating("older releases", RELEASES.slice(0, -1), 1), ...RELEASES.slice(-1)]
+  : inPart(RELEASES);
 
 export interface Release {
   readonly commit: string;

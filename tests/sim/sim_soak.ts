@@ -1,13 +1,14 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { isRotating, rotatingSeeds } from "../support/rotation.ts";
+import { isLaterPart, isRotating, rotatingSeeds, totalOfParts } from "../support/rotation.ts";
 import { simulateClones } from "./clone_simulation.ts";
 import { simulateFleet, simulateFleets } from "./fleet_simulation.ts";
 import { STORE_FAULTS } from "./sim_store.ts";
 import { planOf, simulate, simulateAll } from "./simulation.ts";
 import { FAULTS, OPERATIONS, SICKNESSES } from "./swarm.ts";
 
-/** The seeds of a full run. A rotating run tries new ones. */
+/** The seeds of the soak. A rotating run tries new ones. */
 const SEEDS = Array.from({ length: 300 }, (_, i) => 1_000 + i);
+const ONCE = { ignore: isLaterPart };
 
 /**
  * The events that must occur with these seeds. In addition, every fault must occur and every operation must
@@ -57,7 +58,7 @@ const SERIAL_COUNTS_MIN = {
   "keyed commit not_done": 50,
 };
 
-Deno.test("simulate(): a seed is reproducible", async () => {
+Deno.test("simulate(): a seed is reproducible", ONCE, async () => {
   // The first seed generates a plan with an archive.
   for (const seed of [45, 5030]) {
     const [first, second] = [await simulate(seed), await simulate(seed)];
@@ -65,40 +66,47 @@ Deno.test("simulate(): a seed is reproducible", async () => {
   }
 });
 
-Deno.test("simulate(): the seeds pass, and a full run reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
-  // In a full run, `sim_test.ts` has seeds 1 to 4.
+Deno.test("simulate(): the seeds pass, and the soak reaches every feature (promises 1, 2, 3, 4, 5, 6)", async () => {
+  // In the soak, `sim_test.ts` has seeds 1 to 4.
   const early = Array.from({ length: 12 }, (_, i) => 5 + i);
-  const counts = await simulateAll(rotatingSeeds("simulator", [...early, ...SEEDS], 20));
-  if (isRotating) return;
+  const seeds = rotatingSeeds("simulator", [...early, ...SEEDS], 20);
+  const counts = totalOfParts("simulator", await simulateAll(seeds));
+  if (counts === undefined) return;
   const wanted = [...FAULTS, ...OPERATIONS.map((name) => `${name} ok`), ...FEATURES];
   deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
 });
 
-Deno.test("simulate(): the archive stays correct when files of deposed leaders arrive late", async () => {
-  const seeds = SEEDS.filter((seed) => planOf(seed).archive !== undefined && planOf(seed).machines > 1);
-  let lateFiles = 0;
-  for (const seed of seeds.slice(0, isRotating ? 1 : 4)) {
-    // Other faults would leave the leaders little time to upload.
-    const plan = { ...planOf(seed), deposeChance: 0.5, faultChance: 0, steps: 1_200 };
-    const { responses } = await simulate(seed, undefined, plan);
-    lateFiles += responses["archive file of a deposed leader"] ?? 0;
-  }
-  ok(lateFiles > 0, "No file of a deposed leader reached the store");
-});
+Deno.test(
+  "simulate(): the archive stays correct when files of deposed leaders arrive late",
+  ONCE,
+  async () => {
+    const seeds = SEEDS.filter((seed) => planOf(seed).archive !== undefined && planOf(seed).machines > 1);
+    let lateFiles = 0;
+    for (const seed of seeds.slice(0, isRotating ? 1 : 4)) {
+      // Other faults would leave the leaders little time to upload.
+      const plan = { ...planOf(seed), deposeChance: 0.5, faultChance: 0, steps: 1_200 };
+      const { responses } = await simulate(seed, undefined, plan);
+      lateFiles += responses["archive file of a deposed leader"] ?? 0;
+    }
+    ok(lateFiles > 0, "No file of a deposed leader reached the store");
+  },
+);
 
-Deno.test("simulate(): transactions equal a serial run, and a full run has many concurrent ones", async () => {
-  const counts = await simulateAll(rotatingSeeds("serial", SEEDS.slice(0, 100), 8), { isSerial: true });
-  if (isRotating) return;
+Deno.test("simulate(): transactions equal a serial run, and the soak has many concurrent ones", async () => {
+  const seeds = rotatingSeeds("serial", SEEDS.slice(0, 100), 8);
+  const counts = totalOfParts("serial", await simulateAll(seeds, { isSerial: true }));
+  if (counts === undefined) return;
   deepStrictEqual(
     Object.entries(SERIAL_COUNTS_MIN).filter(([name, min]) => (counts.get(name) ?? 0) < min),
     [],
   );
 });
 
-Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome", async () => {
+Deno.test("simulateClone(): the seeds pass, and the soak reaches every outcome", async () => {
   const outcomes = await simulateClones(rotatingSeeds("clones", SEEDS.slice(0, 40), 4));
-  if (isRotating) return;
-  deepStrictEqual([...outcomes].sort(), [
+  const counts = totalOfParts("clones", Array.from(outcomes, (outcome) => [outcome, 1] as const));
+  if (counts === undefined) return;
+  deepStrictEqual([...counts.keys()].sort(), [
     "copy kept out",
     "copy took over",
     "copy wrote first",
@@ -108,13 +116,13 @@ Deno.test("simulateClone(): the seeds pass, and a full run reaches every outcome
   ]);
 });
 
-Deno.test("simulateFleet(): a seed is reproducible", async () => {
+Deno.test("simulateFleet(): a seed is reproducible", ONCE, async () => {
   deepStrictEqual(await simulateFleet(1), await simulateFleet(1));
 });
 
-Deno.test("simulateFleet(): the seeds pass, and a full run has 400 moves and every outcome", async () => {
-  const counts = await simulateFleets(rotatingSeeds("fleets", SEEDS.slice(0, 70), 5));
-  if (isRotating) return;
+Deno.test("simulateFleet(): the seeds pass, and the soak has 400 moves and every outcome", async () => {
+  const counts = totalOfParts("fleets", await simulateFleets(rotatingSeeds("fleets", SEEDS.slice(0, 70), 5)));
+  if (counts === undefined) return;
   ok(counts.get("arrival")! >= 400, `${counts.get("arrival")} moves`);
   const outcomes = [
     "move aborted",

@@ -12,7 +12,7 @@ const SKIPPED_DIRECTORIES: ReadonlySet<string> = new Set([
 ]);
 /** Text files are selected by name, because a binary golden file could happen to be valid UTF-8. */
 const TEXT_EXTENSIONS =
-  /\.(m?[jt]sx?|json|md|txt|sh|html|css|lock|yml)$|\/?(LICENSE|run|install|pre-push|\.gitignore)$/;
+  /\.(m?[jt]sx?|json|md|txt|sh|html|css|lock|yml)$|\/?(LICENSE|run|install|soak|pre-push|\.gitignore)$/;
 
 export async function repositoryFiles(): Promise<RepositoryFiles> {
   const files = new Map<string, string>();
@@ -23,7 +23,7 @@ export async function repositoryFiles(): Promise<RepositoryFiles> {
       // Images are listed, without their contents, because Markdown pages link to them.
       if (entry.isFile && /\.(png|svg)$/.test(path)) files.set(path, "");
       if (entry.isFile && TEXT_EXTENSIONS.test(path)) {
-        files.set(path, await Deno.readTextFile(new URL(path, ROOT)));
+        files.set(path, Deno.readTextFileSync(new URL(path, ROOT)));
       }
     }
   };

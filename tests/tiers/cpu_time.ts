@@ -1,6 +1,11 @@
-/** Measures the CPU time of test files and jobs. */
+/** Measures the elapsed and CPU time of test files and jobs. */
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { cpuUsage } from "node:process";
+
+export interface Cost {
+  readonly seconds: number;
+  readonly cpuSeconds: number;
+}
 
 /** Linux counts in these units on every platform that Deno supports. */
 const TICKS_PER_SECOND = 100;
@@ -17,20 +22,23 @@ export function childSeconds(): number {
 export const MARK = "(CPU time)";
 
 /**
- * Records the process's CPU time when the tests that are registered so far have run. A job with several files
+ * Records the process's times when the tests that are registered so far have run. A job with several files
  * calls this before the first file and after each one.
  */
 export function markFile(path: string, file: string): void {
   Deno.test(MARK, () => {
     const { user, system } = cpuUsage();
-    appendFileSync(path, `${(user + system) / 1e6 + childSeconds()} ${file}\n`);
+    appendFileSync(path, `${performance.now() / 1_000} ${(user + system) / 1e6 + childSeconds()} ${file}\n`);
   });
 }
 
-/** Converts what `markFile` wrote to the CPU time of each file's tests. */
-export function secondsByFile(marks: string): Map<string, number> {
+/** Converts what `markFile` wrote to the cost of each file's tests. */
+export function costsByFile(marks: string): Map<string, Cost> {
   const lines = marks.trimEnd().split("\n").map((line) => line.split(" "));
   return new Map(
-    lines.slice(1).map(([seconds, file = ""], at) => [file, Number(seconds) - Number(lines[at]?.[0])]),
+    lines.slice(1).map(([seconds, cpuSeconds, file = ""], at) => [file, {
+      seconds: Number(seconds) - Number(lines[at]?.[0]),
+      cpuSeconds: Number(cpuSeconds) - Number(lines[at]?.[1]),
+    }]),
   );
 }

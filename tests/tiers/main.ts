@@ -1,42 +1,56 @@
 /** `deno task test`: runs a tier of tests, or the given files, on all cores. */
-import { Command, Option } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { availableParallelism } from "node:os";
 import { relative, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { repositoryFiles } from "../tidy/repository_files.ts";
-import { childSeconds } from "./cpu_time.ts";
-import { type Job, jobsOf, selectFiles, SelectionError } from "./jobs.ts";
+import { type Job, scheduled, secondsOf, SelectionError } from "./jobs.ts";
+import { type Plan, planOf, ROOT, type Selection } from "./plan.ts";
 import { Progress } from "./progress.ts";
-import { recordTimes } from "./recorded_times.ts";
-import { replayCommand } from "./report.ts";
+import { recordCpuTimes, recordJobTimes } from "./recorded_times.ts";
 import { type JobResult, runJob, type RunOptions, stopJobs, takeChildSeconds } from "./run_job.ts";
-import { isPlacedByCost, OTHER_TIERS, type Tier, TIERS } from "./tiers.ts";
+import { printCosts, printJob, printOmitted, printSummary } from "./summary.ts";
+import { TestCode } from "./test_code.ts";
+import { isPlacedByCost, OTHER_TIERS, TIERS } from "./tiers.ts";
 
-const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Each job needs over 1 GB of memory, and more than eight would not shorten the longest one. */
 const WORKERS = Math.min(availableParallelism(), 8);
 const SLOWEST_SHOWN = 10;
-/** The summary repeats only the start of an error, so that it fits in the tail of a log. */
-const ERROR_LENGTH_MAX = 1_000;
 const PROGRESS_MS = 8_000;
 
+interface Flags extends Omit<Selection, "paths"> {
+  readonly filter?: string;
+  readonly minutes?: number;
+  readonly programs?: true;
+  readonly slowIo?: true;
+  readonly times?: true;
+  readonly bundle?: true;
+}
+
 /**
- * Runs one job per core. One more worker uses the CPU time that those leave idle while they wait for nodes. If there
- * are background jobs, it runs only those, because a third cluster would starve the others' long statements.
+ * Runs one job per core, and starts none after the time limit. One more worker uses the CPU time that those leave
+ * idle while they wait for nodes. It runs only background jobs, because a third cluster would starve the others'
+ * long statements, unless it can start the last job of a small run.
  */
-async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobResult[]> {
-  const foreground = jobs.filter((job) => !job.isBackground);
-  const background = jobs.filter((job) => job.isBackground);
-  const spare = background.length > 0 ? background : foreground;
+async function runAll(
+  jobs: readonly Job[],
+  options: RunOptions,
+  minutes: number,
+  onPassed: (job: Job) => void,
+): Promise<JobResult[]> {
+  const foreground = jobs.filter(({ runs }) => runs !== "background");
+  const background = jobs.filter(({ runs }) => runs === "background");
+  const spare = jobs.length <= WORKERS + 1 && background.length === 0 ? foreground : background;
   const results: JobResult[] = [];
   const progress = new Progress(jobs, options, console.log);
   const timer = setInterval(() => progress.printTotals(performance.now() / 1_000), PROGRESS_MS);
+  const endMs = performance.now() + minutes * 60_000;
   const work = async (next: () => Job | undefined): Promise<void> => {
-    for (let job = next(); job !== undefined; job = next()) {
+    for (let job = next(); job !== undefined && performance.now() < endMs; job = next()) {
       const result = await runJob(job, options, progress.follow(job));
       progress.onEnd(job);
       results.push(result);
       printJob(result, `${results.length}/${jobs.length}`);
+      if (result.failure === undefined) onPassed(job);
     }
   };
   await Promise.all([
@@ -45,22 +59,6 @@ async function runAll(jobs: readonly Job[], options: RunOptions): Promise<JobRes
   ]);
   clearInterval(timer);
   return results;
-}
-
-function printJob({ job, tests, failure, output, seconds, cpuSeconds }: JobResult, progress: string): void {
-  const status = failure === undefined ? "ok" : "FAILED";
-  const times = `${seconds.toFixed(0)} s, ${cpuSeconds.toFixed(0)} s of CPU time`;
-  console.log(`[${progress}] ${status} ${job.name} (${tests.length} tests, ${times})`);
-  if (failure !== undefined) console.log(output.replace(/^.* \.\.\. \S*ok\b.*\n/gm, ""));
-  else for (const notice of new Set(output.match(/^SKIPPED.*/gm))) console.log(`  ${notice}`);
-}
-
-function printCpuTimes(results: readonly JobResult[], count: number): void {
-  const files = results.flatMap(({ cpuSecondsByFile }) => [...cpuSecondsByFile]).sort((a, b) => b[1] - a[1]);
-  console.log("\nCPU time by file:");
-  for (const [file, seconds] of files.slice(0, count)) {
-    console.log(`${seconds.toFixed(1).padStart(7)} s  ${file}`);
-  }
 }
 
 /** A node starts from a bundle in about half the CPU time, and the bundle is what users run. */
@@ -75,66 +73,72 @@ async function bundledProgram(directory: string): Promise<string> {
   return `${directory}/${programName}`;
 }
 
-/** Prints each failure with its replay command, and then the totals. Returns whether the run passed. */
-function printSummary(results: readonly JobResult[], options: RunOptions): boolean {
-  let failed = 0;
-  for (const { job, tests, failure } of results) {
-    const failures = tests.filter(({ outcome }) => outcome === "failed");
-    for (const test of failures) {
-      console.log(`\nFAILED ${test.name}\n  ${replayCommand(job, test, options)}`);
-      console.log(test.errors.join("\n").slice(0, ERROR_LENGTH_MAX));
-    }
-    failed += failures.length;
-    if (failure === undefined || failures.length > 0) continue;
-    console.log(`\nFAILED ${job.name} ${failure}\n  ${replayCommand(job, undefined, options)}`);
-    failed++;
-  }
-  const tests = results.flatMap(({ tests }) => tests);
-  const count = (wanted: string): number => tests.filter(({ outcome }) => outcome === wanted).length;
-  const files = new Set(results.flatMap(({ job }) => job.files)).size;
-  const times = `${(performance.now() / 1_000).toFixed(0)} s, with ${
-    childSeconds().toFixed(0)
-  } s of CPU time`;
-  console.log(`\nRan ${tests.length} tests from ${files} files in ${times}`);
-  if (tests.length === 0 && failed === 0) console.log("No test name contains the text in --filter");
-  console.log(`${count("passed")} passed, ${failed} failed, ${count("skipped")} skipped`);
-  return failed === 0 && tests.length > 0;
+function minutesOf(text: string): number {
+  if (!(Number(text) > 0)) throw new InvalidArgumentError("Specify a number above 0, such as 30.");
+  return Number(text);
 }
 
+const SELECTING = ["tier", "since", "rotation", "filter"];
 const command = new Command("deno task test")
   .description("Runs the first tier of tests, or the tests in the given files and directories.")
   .argument("[paths...]")
   .addOption(new Option("--tier <name>", "run this tier; full includes ci, but not first").choices(TIERS))
+  .addOption(
+    new Option("--since <commit>", "run the CI tier's tests for the changes since a commit").conflicts(
+      "tier",
+    ),
+  )
+  .addOption(new Option("--release", "run or continue the release check").conflicts([...SELECTING, "soak"]))
+  .addOption(new Option("--soak", "run or continue the large matrices in full").conflicts(SELECTING))
+  .option("--minutes <count>", "start no job after this time", minutesOf)
   .option("--rotation <hash>", "run the part of each large matrix that this commit hash selects")
   .option("--filter <text>", "run the tests whose names contain this text")
-  .option("--times", "print the CPU time of every file, not only of the slowest")
+  .option("--slow-io", "delay the results of the tests' socket and file calls, to expose timing assumptions")
+  .option("--times", "print the cost of every file, not only of the slowest")
   .option("--bundle", "start nodes from a bundle, as the CI tier does, instead of from the source")
+  .option("--programs", "list the programs that the selected tests need, and run nothing")
   .addOption(
-    new Option("--record", "measure every in-process file, and choose the first tier from the results")
-      .conflicts(["tier", "filter", "rotation", "bundle"]),
+    new Option(
+      "--record",
+      "store the jobs' costs; alone, measure the in-process files and choose the first tier",
+    )
+      .conflicts(["filter", "slowIo"]),
   )
   .parse();
-const { tier, rotation, filter, times, bundle, record } = command.opts<
-  { tier?: Tier; rotation?: string; filter?: string; times?: true; bundle?: true; record?: true }
->();
+const flags = command.opts<Flags>();
 const paths = command.args.map((path) => relative(ROOT, resolve(Deno.env.get("INIT_CWD") ?? ".", path)));
+const files = await repositoryFiles();
 
-let files: string[];
+let plan: Plan;
 try {
-  const all = [...(await repositoryFiles()).keys()];
-  if (record && paths.length > 0) {
-    throw new SelectionError("--record compares all files in one run; remove the paths");
-  }
-  files = record ? all.filter(isPlacedByCost) : selectFiles(all, paths, tier);
+  plan = planOf({ ...flags, paths }, files);
 } catch (error) {
   if (!(error instanceof SelectionError)) throw error;
   console.error(error.message);
   Deno.exit(2);
 }
+const { rotation, omitted, passed } = plan;
+const remaining = (): Job[] => plan.jobs.filter((job) => !passed?.has(job));
+const jobs = scheduled(remaining(), WORKERS);
+if (flags.programs) {
+  console.log(new TestCode(files).programsOf(jobs.flatMap((job) => job.files)).join(" "));
+  Deno.exit(0);
+}
+if (passed !== undefined) {
+  const count = plan.jobs.length - remaining().length;
+  console.log(
+    `${count} of ${plan.jobs.length} files and parts have passed for this code; see ${passed.directory}`,
+  );
+  if (jobs.length === 0) Deno.exit(0);
+}
 
-const isFirstTier = !record && paths.length === 0 && (tier ?? "first") === "first";
-if (isFirstTier) {
-  console.log(`Running the first tier: ${files.length} files, in about two minutes on two cores`);
+const isLater = flags.since !== undefined || passed !== undefined || (flags.tier ?? "first") !== "first";
+const isDefault = !isLater && paths.length === 0;
+if (isDefault && !flags.record) {
+  console.log(`Running the first tier: ${plan.jobs.length} files, in about two minutes on two cores`);
+} else if (isLater) {
+  const minutes = jobs.reduce((sum, job) => sum + secondsOf(job), 0) / WORKERS / 60;
+  console.log(`Running ${jobs.length} jobs, which should take at most ${Math.ceil(minutes)} minutes`);
 }
 
 const scratch = await Deno.makeTempDir({ prefix: "walraft-tests-" });
@@ -144,14 +148,32 @@ addEventListener("unload", () => {
 });
 Deno.addSignalListener("SIGINT", () => Deno.exit(130));
 Deno.addSignalListener("SIGTERM", () => Deno.exit(143));
+if (flags.slowIo) Deno.env.set("TEST_SLOW_IO", "1");
 // Bundling takes as long as starting ten nodes, so it pays only for many files.
-const isBundled = bundle ?? (tier === "ci" || tier === "full");
-const program = isBundled ? await bundledProgram(`${scratch}/program`) : undefined;
-const options = { scratch, rotation, filter, program };
-const results = await runAll(jobsOf(files, WORKERS, rotation), options);
-if (times || tier !== undefined) printCpuTimes(results, times ? Infinity : SLOWEST_SHOWN);
-// A job that crashed has not measured its remaining files.
-const measured = results.flatMap(({ cpuSecondsByFile }) => [...cpuSecondsByFile]);
-if (record && measured.length === files.length) recordTimes(measured);
-if (isFirstTier) console.log(`\n${OTHER_TIERS}`);
+const program = flags.bundle ?? isLater ? await bundledProgram(`${scratch}/program`) : undefined;
+const options = { scratch, rotation, filter: flags.filter, program, record: passed?.directory };
+const results = await runAll(jobs, options, flags.minutes ?? Infinity, (job) => passed?.add(job));
+
+const costs = new Map(results.flatMap((result) => [...result.costs]));
+if (flags.times || isLater) printCosts(costs, flags.times ? Infinity : SLOWEST_SHOWN);
+if (flags.record && isDefault && flags.tier === undefined) {
+  // A job that crashed has not measured its remaining files.
+  if (costs.size === plan.jobs.length) recordCpuTimes(costs);
+} else if (flags.record) {
+  const measured = results.flatMap((result) => result.failure === undefined ? [...result.costs] : []);
+  recordJobTimes(new Map(measured.filter(([name]) => !isPlacedByCost(name))), [...files.keys()]);
+}
+if (omitted.length > 0) printOmitted(omitted);
+if (isDefault && !flags.record) console.log(`\n${OTHER_TIERS}`);
+if (results.length < jobs.length) {
+  console.log(`\nThe time limit left ${jobs.length - results.length} jobs to run`);
+}
+if (passed !== undefined) {
+  const count = remaining().length;
+  console.log(
+    count === 0
+      ? "\nComplete: everything has passed for this code"
+      : `\nIncomplete: run again for ${count} more`,
+  );
+}
 Deno.exit(printSummary(results, options) ? 0 : 1);

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { jobsOf } from "./jobs.ts";
+import { jobsOf, scheduled } from "./jobs.ts";
 import { Progress } from "./progress.ts";
 
 Deno.test("a failure is printed with its file before the job ends, however the output is split", () => {
@@ -12,7 +12,7 @@ Deno.test("a failure is printed with its file before the job ends, however the o
     "second ... \x1b[31mFAILED\x1b[0m (due to 1 failed step) (2ms)",
     "third ...",
   ].join("\n");
-  const job = jobsOf(["core/a_test.ts", "core/b_test.ts"])[0]!;
+  const job = scheduled(jobsOf(["core/a_test.ts", "core/b_test.ts"]), 1)[0]!;
   for (const chunks of [[output], [...output]]) {
     const printed: string[] = [];
     const progress = new Progress([job], {}, (line) => printed.push(line));

@@ -1,5 +1,10 @@
-/** The measured CPU time of each in-process test file, which decides whether it is in the first tier. */
+/**
+ * The recorded costs. `cpu_times.json` has the CPU time of the in-process files whose cost decides their tier.
+ * `job_times.json` has the elapsed and CPU time of all the others, which decide only the order of jobs.
+ */
+import type { Cost } from "./cpu_time.ts";
 import RECORDED from "./cpu_times.json" with { type: "json" };
+import JOBS from "./job_times.json" with { type: "json" };
 
 /** The first tier gets the cheapest files up to this share of the total. Unlike a time, it suits any machine. */
 const FIRST_TIER_SHARE = 0.1;
@@ -19,10 +24,26 @@ export function slowFiles(seconds: Readonly<Record<string, number>>, share: numb
   return slow;
 }
 
-export function recordTimes(seconds: readonly (readonly [file: string, seconds: number])[]): void {
-  const rounded = seconds.map(([file, each]) => [file, Number(each.toFixed(2))]).sort();
-  Deno.writeTextFileSync(
-    new URL("cpu_times.json", import.meta.url),
-    `${JSON.stringify(Object.fromEntries(rounded), null, 2)}\n`,
-  );
+/** Returns the recorded cost of a file or a job, or undefined if it has not been measured. */
+export function recordedCost(name: string): Cost | undefined {
+  const cpuOnly = (RECORDED as Record<string, number>)[name];
+  const [seconds = cpuOnly, cpuSeconds = cpuOnly] = (JOBS as Record<string, number[]>)[name] ?? [];
+  return seconds === undefined || cpuSeconds === undefined ? undefined : { seconds, cpuSeconds };
+}
+
+export function recordCpuTimes(costs: ReadonlyMap<string, Cost>): void {
+  writeTable("cpu_times.json", Array.from(costs, ([file, cost]) => [file, `${+cost.cpuSeconds.toFixed(2)}`]));
+}
+
+/** Keeps the entries of the jobs that did not run, unless their file is gone. */
+export function recordJobTimes(costs: ReadonlyMap<string, Cost>, files: readonly string[]): void {
+  const table = new Map<string, number[]>(Object.entries(JOBS));
+  for (const [name, { seconds, cpuSeconds }] of costs) table.set(name, [seconds, cpuSeconds].map(Math.ceil));
+  const kept = [...table].filter(([name]) => files.includes(name.split(" ")[0] ?? ""));
+  writeTable("job_times.json", kept.map(([name, times]) => [name, `[${times.join(", ")}]`]));
+}
+
+function writeTable(file: string, entries: (readonly [name: string, json: string])[]): void {
+  const lines = entries.sort().map(([name, json]) => `  "${name}": ${json}`);
+  Deno.writeTextFileSync(new URL(file, import.meta.url), `{\n${lines.join(",\n")}\n}\n`);
 }

@@ -55,10 +55,12 @@ export function replayCommand(
   { rotation, program }: ReplayOptions,
 ): string {
   const files = test !== undefined && job.files.includes(test.file) ? [test.file] : job.files;
+  const { TEST_ROTATION: ownRotation = rotation, ...environment } = job.environment;
   return [
+    ...Object.entries(environment).map(([name, value]) => `${name}=${value}`),
     "deno task test",
     ...files,
-    ...rotation === undefined ? [] : ["--rotation", rotation],
+    ...!ownRotation ? [] : ["--rotation", ownRotation],
     ...program === undefined ? [] : ["--bundle"],
     ...test === undefined ? [] : [`--filter='${test.name.replaceAll("'", "'\\''")}'`],
   ].join(" ");

@@ -2,16 +2,18 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync } from "node:fs";
-import { childSeconds, MARK, secondsByFile } from "./cpu_time.ts";
+import { stripVTControlCharacters } from "node:util";
+import { childSeconds, type Cost, costsByFile, MARK } from "./cpu_time.ts";
 import type { Job } from "./jobs.ts";
 import { parseReport, type TestResult } from "./report.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 /**
- * These limits only detect a hang. The longest ordinary job takes about a third of its limit on a busy machine. A
- * background job gets little CPU time until the others have finished, so its limit covers a whole full run.
+ * The real time that one test or step may take, which is the deadline of any wait without its own. A test that starts
+ * programs may download and build them, and a background job gets little CPU time until the others have finished.
  */
-const JOB_MINUTES_MAX = { ordinary: 60, background: 170 };
+const TEST_MINUTES_MAX = { together: 10, sharing: 30, alone: 30, background: 90 };
+const TEST_ENDED = /\b(ok|FAILED|ignored) \(\d/;
 const FOLLOW_MS = 250;
 
 /** Nodes in one thread make much short-lived garbage. These flags save about a fifth of their CPU time. */
@@ -25,6 +27,8 @@ export interface RunOptions {
   readonly filter: string | undefined;
   /** The bundle from which the tests start nodes and commands. Without it, they run the source. */
   readonly program: string | undefined;
+  /** The directory of the run's record, if the run can be continued. */
+  readonly record: string | undefined;
 }
 
 export interface JobResult {
@@ -36,8 +40,8 @@ export interface JobResult {
   readonly seconds: number;
   /** Includes the processes that the tests started, except those that outlived their parent. */
   readonly cpuSeconds: number;
-  /** If the job has several files, loading them is not included. */
-  readonly cpuSecondsByFile: ReadonlyMap<string, number>;
+  /** By file, or by the job's name if it has one file. If it has several, loading them is not included. */
+  readonly costs: ReadonlyMap<string, Cost>;
 }
 
 const running = new Set<ChildProcess>();
@@ -62,7 +66,7 @@ export async function runJob(
   // The third-party clients have their own dependencies, so that users do not download them.
   const isClient = job.files.some((file) => file.startsWith("tests/clients/"));
   const [program = "", ...args] = [
-    ...job.isBackground ? ["nice", "-n", "15"] : [],
+    ...job.runs === "background" ? ["nice", "-n", "15"] : [],
     Deno.execPath(),
     "test",
     "--allow-all",
@@ -70,6 +74,7 @@ export async function runJob(
     "--frozen",
     ...job.files.length > 1 ? [IN_PROCESS_V8_FLAGS] : [],
     `--config=${isClient ? "tests/clients/" : ""}deno.json`,
+    ...Deno.env.get("TEST_SLOW_IO") ? ["--preload=./tests/support/real_io.ts"] : [],
     `--junit-path=${report}`,
     ...filter === undefined ? [] : [`--filter=${filter}`],
     await entryModule(job.files, directory, marks),
@@ -80,24 +85,31 @@ export async function runJob(
     cwd: ROOT,
     env: {
       ...Deno.env.toObject(),
-      ...job.environment,
       TEST_SCRATCH: scratch,
       TEST_ROTATION: rotation ?? "",
       TEST_PROGRAM: options.program ?? "",
+      TEST_RECORD: options.record ?? "",
+      ...job.environment,
     },
     stdio: ["ignore", descriptor, descriptor],
   });
   running.add(child);
-  const stopFollowing = followFile(log, onOutput);
   let failure: string | undefined;
-  const minutesMax = JOB_MINUTES_MAX[job.isBackground ? "background" : "ordinary"];
-  const timer = setTimeout(() => {
-    failure = `did not finish within ${minutesMax} minutes`;
+  const minutesMax = TEST_MINUTES_MAX[job.runs];
+  let progressMs = startMs;
+  const stopFollowing = followFile(log, (chunk) => {
+    if (TEST_ENDED.test(stripVTControlCharacters(chunk))) progressMs = performance.now();
+    onOutput(chunk);
+  });
+  const timer = setInterval(() => {
+    if (performance.now() - progressMs < minutesMax * 60_000) return;
+    failure =
+      `has a test that did not finish within ${minutesMax} minutes; its output ends with the test's name`;
     child.kill("SIGKILL");
-  }, minutesMax * 60_000);
+  }, FOLLOW_MS);
   const [code, signal] = await once(child, "exit");
   const cpuSeconds = takeChildSeconds();
-  clearTimeout(timer);
+  clearInterval(timer);
   running.delete(child);
   closeSync(descriptor);
   stopFollowing();
@@ -105,10 +117,10 @@ export async function runJob(
   if (code !== 0) failure ??= `exited with ${signal ?? `code ${code}`}`;
   else if (tests.length === 0 && filter === undefined) failure = "has no tests";
   const seconds = (performance.now() - startMs) / 1_000;
-  const cpuSecondsByFile = job.files.length > 1
-    ? secondsByFile(await textOf(marks))
-    : new Map([[job.name, cpuSeconds]]);
-  return { job, tests, failure, output: await textOf(log), seconds, cpuSeconds, cpuSecondsByFile };
+  const costs = job.files.length > 1
+    ? costsByFile(await textOf(marks))
+    : new Map([[job.name, { seconds, cpuSeconds }]]);
+  return { job, tests, failure, output: await textOf(log), seconds, cpuSeconds, costs };
 }
 
 /** Passes on the text that is appended to a file. Returns a function that reads the rest and stops. */

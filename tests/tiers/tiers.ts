@@ -6,6 +6,7 @@ export type Tier = typeof TIERS[number];
 
 export const OTHER_TIERS: string = "The first tier omits the slower tests. To run them:\n" +
   "  deno task test core/node   # every test in one directory or file\n" +
+  "  .ci/run --since main       # the tests for your change\n" +
   "  .ci/run                    # everything that a change must pass";
 
 export interface Placement {
@@ -60,6 +61,40 @@ export const SERVING_FILES: readonly string[] = [
   "tests/cluster/write_options_test.ts",
   "tests/cluster/write_read_test.ts",
 ];
+
+/**
+ * `--since` runs these for every change: failover, crashes, the last release's upgrade and behavior, the executable,
+ * a restore, a mount's takeover, and a MySQL client.
+ */
+export const CORE_FILES: readonly string[] = [
+  "tests/build/executable_test.ts",
+  "tests/clients/temporary_test.ts",
+  "tests/cluster/backup_test.ts",
+  "tests/cluster/crash_rounds_soak.ts",
+  "tests/cluster/failures_test.ts",
+  "tests/cluster/upgrade_rolling_test.ts",
+  "tests/mount/takeover_test.ts",
+  "tests/releases/behavior_test.ts",
+];
+
+/** The release check runs this file for every release. */
+export const ROLLING_UPGRADE = "tests/cluster/upgrade_rolling_test.ts";
+
+/**
+ * The number of jobs among which the soak divides a file's matrices. A file with one matrix inside another must not
+ * be listed, because each job would get a part of both, and most combinations would never run.
+ */
+export const SOAK_PARTS: Readonly<Record<string, number>> = {
+  "bench/smoke_soak.ts": 4,
+  "core/sql/recording/soundness_soak.ts": 2,
+  "tests/cluster/mysql_upgrade_test.ts": 3,
+  "tests/cluster/upgrade_features_test.ts": 3,
+  [ROLLING_UPGRADE]: 5,
+  "tests/cluster/upgrade_simultaneous_test.ts": 3,
+  "tests/explore/explore_soak.ts": 4,
+  "tests/sim/canaries_soak.ts": 10,
+  "tests/sim/sim_soak.ts": 20,
+};
 
 /** Whether the file's name marks it as a test. This includes the names that Deno itself would run. */
 export function isTestFile(path: string): boolean {

@@ -1,8 +1,8 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { reachableFrom } from "../tidy/import_graph.ts";
 import { repositoryFiles } from "../tidy/repository_files.ts";
-import { secondsByFile } from "./cpu_time.ts";
-import { jobsOf, selectFiles } from "./jobs.ts";
+import { costsByFile } from "./cpu_time.ts";
+import { jobsOf, scheduled, secondsOf, selectFiles, wholeJobsOf } from "./jobs.ts";
 import { slowFiles } from "./recorded_times.ts";
 import { parseReport, replayCommand } from "./report.ts";
 import { isPlacedByCost, isTestFile, SERVING_FILES } from "./tiers.ts";
@@ -11,7 +11,9 @@ const files = await repositoryFiles();
 const all = [...files.keys()];
 
 Deno.test("the first and the full tier together run every test file once", () => {
-  const jobs = (["first", "full"] as const).flatMap((tier) => jobsOf(selectFiles(all, [], tier), 3));
+  const jobs = (["first", "full"] as const).flatMap((tier) =>
+    scheduled(jobsOf(selectFiles(all, [], tier)), 3)
+  );
   deepStrictEqual(
     jobs.flatMap((job) => job.files).sort(),
     [...all.filter(isTestFile), ...SERVING_FILES].sort(),
@@ -81,7 +83,7 @@ Deno.test("a failed step is reported once, with a command that replays its test"
     </testcase>`);
   deepStrictEqual(tests.map(({ outcome }) => outcome), ["failed", "passed", "skipped"]);
   deepStrictEqual(tests.map(({ errors }) => errors), [["1 test step failed.", "Error"], [], []]);
-  const job = jobsOf(["core/a_test.ts", "core/b_test.ts"])[0]!;
+  const job = scheduled(jobsOf(["core/a_test.ts", "core/b_test.ts"]), 1)[0]!;
   strictEqual(
     replayCommand(job, tests[0], { rotation: "e607fefe", program: "walraft.js" }),
     `deno task test core/b_test.ts --rotation e607fefe --bundle --filter='a node'\\''s log'`,
@@ -92,10 +94,25 @@ Deno.test("a failed step is reported once, with a command that replays its test"
   );
 });
 
-Deno.test("secondsByFile() charges each file the time since the previous mark", () => {
-  deepStrictEqual([...secondsByFile("4 \n4.5 a_test.ts\n7 b_test.ts\n")], [["a_test.ts", 0.5], [
-    "b_test.ts",
-    2.5,
-  ]]);
-  deepStrictEqual([...secondsByFile("")], []);
+Deno.test("a part of the soak is replayed without the run's rotation", () => {
+  strictEqual(
+    replayCommand(wholeJobsOf("tests/sim/sim_soak.ts")[1]!, undefined, { rotation: "e607fefe" }),
+    "TEST_SIZES=full TEST_PART=2/20 deno task test tests/sim/sim_soak.ts",
+  );
+});
+
+Deno.test("costsByFile() charges each file the time since the previous mark", () => {
+  deepStrictEqual(Object.fromEntries(costsByFile("5 4 \n6 4.5 a_test.ts\n16 7 b_test.ts\n")), {
+    "a_test.ts": { seconds: 1, cpuSeconds: 0.5 },
+    "b_test.ts": { seconds: 10, cpuSeconds: 2.5 },
+  });
+  deepStrictEqual([...costsByFile("")], []);
+});
+
+Deno.test("scheduled() starts the longest job first, and gives the shared processes equal work", () => {
+  const jobs = scheduled(jobsOf(selectFiles(all, [], "ci")), 2);
+  const seconds = jobs.map(secondsOf);
+  deepStrictEqual(seconds, seconds.toSorted((a, b) => b - a));
+  const [one = 0, two = 0] = jobs.filter(({ runs }) => runs === "together").map(secondsOf);
+  ok(two > 0.98 * one, `${one} and ${two} s`);
 });

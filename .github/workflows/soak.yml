@@ -1,0 +1,46 @@
+name: Soak
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    # .ci/soak installs Debian packages as root. The container test needs privileges to create namespaces.
+    container:
+      image: node:24-trixie
+      options: --init --privileged
+    env:
+      XDG_CACHE_HOME: /var/cache
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The upgrade tests run earlier releases from the Git history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # With the record of earlier runs, unchanged code is not tested again.
+      - uses: actions/cache/restore@v4
+        with:
+          path: /var/cache/walraft-test-records
+          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: soak-
+      - run: .ci/soak --minutes 300
+      - uses: actions/cache/save@v4
+        if: ${{ !cancelled() }}
+        with:
+          path: /var/cache/walraft-test-records
+          key: soak-${{ github.run_id }}-${{ github.run_attempt }}

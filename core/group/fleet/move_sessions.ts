@@ -24,7 +24,7 @@ export class MoveSessions<S extends MoveSession> {
 
   /** Ends any other attempt to move the same database. */
   add(move: string, session: S): void {
-    this.#endIf(({ name }) => name === session.name);
+    this.endFor(session.name);
     this.end(move);
     if (this.#byMove.size >= LIMITS.movesAtOnceMax) {
       const limit = { name: "movesAtOnceMax", value: LIMITS.movesAtOnceMax };
@@ -61,6 +61,10 @@ export class MoveSessions<S extends MoveSession> {
     const session = this.#byMove.get(move);
     this.#byMove.delete(move);
     if (session !== undefined) this.#onEnd(session);
+  }
+
+  endFor(database: string): void {
+    this.#endIf(({ name }) => name === database);
   }
 
   endIdle(): void {

@@ -168,7 +168,9 @@ export class MoveSource {
 
   async release({ name, epoch }: FleetSteps["release"]["request"], deadlineMs: Milliseconds): Promise<void> {
     const { retirement, writes } = this.#deps;
-    await this.#owners.settle(name, false, deadlineMs);
+    const placement = await this.#owners.settle(name, false, deadlineMs);
+    // A mover that died after the decision has left its session, which would count as an unfinished move.
+    if (placement?.state === "away") this.sessions.endFor(name);
     const index = await writes.catalog.dropSuperseded(name, epoch, deadlineMs);
     if (index !== undefined) await retirement.afterDrop(name, index, deadlineMs);
   }

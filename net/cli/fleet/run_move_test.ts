@@ -1,6 +1,7 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { capturedContext, CapturedOutput } from "../../../tests/support/captured_context.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
+import { before } from "../../../tests/support/fleet_clusters.ts";
 import { runCommandLine } from "../command_line.ts";
 import { type MoveOptions, runMove } from "./run_move.ts";
 
@@ -89,4 +90,22 @@ Deno.test("walraft move rejects contradictory options", async () => {
     deepStrictEqual(await runCommandLine(["move", "*", ...words.split(" ")], context), 2);
     match(context.output.err, message);
   }
+});
+
+Deno.test("a move that is run again leaves nothing unfinished, wherever the first one died", async () => {
+  await using setup = await start();
+  const { fleet, move, owners } = setup;
+  for (
+    const [name, side, step] of [["t1", "b", "arrive"], ["t2", "a", "settle"], ["t3", "a", "close"]] as const
+  ) {
+    const died = Promise.withResolvers<void>();
+    const dying = before(step, fleet.steps(side), () => new Promise(() => died.resolve()));
+    void fleet.beginMove(name, "a", "b", side === "a" ? { source: dying } : { target: dying });
+    await fleet.finish(died.promise);
+    await move({ patterns: [`${name}*`], to: "b" });
+    for (const cluster of "ab") {
+      deepStrictEqual(await fleet.finish(fleet.steps(cluster)("unfinished", {})), { moves: [] }, step);
+    }
+  }
+  equal(await owners(), "bbb");
 });

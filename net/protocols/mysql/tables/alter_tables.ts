@@ -9,12 +9,12 @@ import { failureOf } from "../failure_codes.ts";
 import type { ClientStatement } from "../sql/client_statement.ts";
 import {
   columnNameOf,
-  constraintRenames,
   type PlannedStatement,
   planOf,
   type TableState,
 } from "../sql/definition/alter_plan.ts";
 import { withColumnNames } from "../sql/definition/column_renames.ts";
+import { constraintRenames } from "../sql/definition/constraint_renames.ts";
 import { definitionTokens, isSame } from "../sql/definition/definition_tokens.ts";
 import { eventOf, GUARD } from "../../../../core/sql_text/mysql_triggers.ts";
 import { guardedTimestamps } from "../sql/definition/trigger_guards.ts";

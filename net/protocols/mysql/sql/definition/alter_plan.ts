@@ -1,9 +1,8 @@
 /** Plans the SQLite statements that carry out an ALTER TABLE. */
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/sql_text/schema_statements.ts";
-import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { MysqlFailure } from "../../failure.ts";
-import { inBackticks, quoted, quotedName } from "../literals.ts";
-import { definitionTokens, isSame, partsOf, textOf, withoutTable } from "./definition_tokens.ts";
+import { quoted, quotedName } from "../literals.ts";
+import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
 import { finds, freeName, keyNameOf, nowFor, ownName, timestampTrigger } from "./names.ts";
 import { hasMarker } from "./marker.ts";
 import { PREFIX_SUFFIX, prefixesOf, prefixIndex } from "./prefix_keys.ts";
@@ -46,6 +45,9 @@ const ORDER: readonly (readonly TableChange["kind"][])[] = [
   ["rename table"],
 ];
 
+const FOREIGN_KEY = /^(?:FOREIGN|REFERENCES)$/;
+const CHECK = /^CHECK$/;
+
 /** @param changes must use the current column names, because columns are renamed beforehand */
 export function planOf(state: TableState, changes: readonly TableChange[]): readonly PlannedStatement[] {
   const plan = new Plan(state);
@@ -53,31 +55,6 @@ export function planOf(state: TableState, changes: readonly TableChange[]): read
     for (const change of changes) if (kinds.includes(change.kind)) plan.apply(change);
   }
   return plan.finish();
-}
-
-/**
- * Gives generated constraint names, such as `t_chk_1`, the table's new name. The rest of the stored text is kept, so
- * that the writer sees no reason to read the rows.
- */
-export function constraintRenames({ name, sql }: TableState, former: string): readonly PlannedStatement[] {
-  const body = definitionTokens(sql).find(({ inner }) => inner !== undefined);
-  const names = body?.inner?.filter((_, at, all) => all[at - 1]?.word === "CONSTRAINT") ?? [];
-  let renamed = sql;
-  for (const { text, start, end } of names.toReversed()) {
-    const [, table, suffix] = /^(.*)(_(?:chk|ibfk)_\d+)$/s.exec(unquote(text)) ?? [];
-    if (table === undefined || !isSame(table, former)) continue;
-    if (names.some((other) => isSame(unquote(other.text), name + suffix))) continue;
-    renamed = renamed.slice(0, start) + inBackticks(name + suffix) + renamed.slice(end);
-  }
-  if (renamed === sql) return [];
-  const stored = tableText(sql).columns.filter(({ parts }) =>
-    !parts.some(({ kind }) => kind === "GENERATED")
-  );
-  const sources = JSON.stringify(stored.map((column) => [column.name, column.name]));
-  return [{
-    sql: REDEFINE_TABLE,
-    parameters: [name, withoutTable(renamed.slice(body!.start), name), sources],
-  }];
 }
 
 class Plan {
@@ -327,9 +304,13 @@ class Plan {
 
   #dropConstraint(type: string, name: string): void {
     const isAny = type === "CONSTRAINT";
-    if (type !== "CHECK" && this.#draft.release(name, /^(?:FOREIGN|REFERENCES)$/)) return;
-    if (type !== "FOREIGN" && this.#draft.release(name, /^CHECK$/)) return;
+    if (type !== "CHECK" && this.#draft.release(name, FOREIGN_KEY)) return;
+    if (type !== "FOREIGN" && this.#draft.release(name, CHECK)) return;
     if (isAny && name.toUpperCase() === "PRIMARY") return this.#draft.dropPrimary();
+    // A unique key has this name at present, whereas a foreign key's index only keeps the key's former name.
+    const isUniqueKey = isAny && this.#keyAt(name)?.isUnique === true;
+    if (!isUniqueKey && type !== "CHECK" && this.#draft.releaseRenamed(name, FOREIGN_KEY)) return;
+    if (!isUniqueKey && type !== "FOREIGN" && this.#draft.releaseRenamed(name, CHECK)) return;
     if (isAny && this.#dropKey(name)) return;
     if (type === "FOREIGN") throw cannotDrop(name);
     const what = type === "CHECK" ? "Check constraint" : "Constraint";

@@ -1,5 +1,6 @@
 /** A mutable copy of a table's columns and constraints, to which ALTER TABLE applies its changes. */
 import type { ColumnSource } from "../../../../../core/sql_text/schema_statements.ts";
+import { tokensOf, unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { MysqlFailure, syntaxFailure } from "../../failure.ts";
 import { quotedName } from "../literals.ts";
 import { isSame, withoutTable } from "./definition_tokens.ts";
@@ -9,6 +10,7 @@ import { hasMarker, isHidden, markedCollation, markersOf } from "./marker.ts";
 import { withNames } from "./names.ts";
 import type { NewColumn } from "./table_change.ts";
 import {
+  allParts,
   type ColumnText,
   columnText,
   type ConstraintText,
@@ -64,6 +66,7 @@ export class TableDraft {
 
   add({ text, behind, isCollated }: NewColumn): ColumnText {
     const own = columnText(text);
+    for (const part of own.parts) this.#vacateName(part, [own.name]);
     const column = isCollated ? own : collated(own, this.#collation);
     if (this.find(column.name) >= 0) {
       throw new MysqlFailure(1060, "42S21", `Duplicate column name '${column.name}'`);
@@ -78,8 +81,9 @@ export class TableDraft {
   /** Replaces a column's definition. As in MySQL, the column keeps its keys and foreign keys. */
   change(name: string, { text, behind, isCollated }: NewColumn): ColumnText {
     const at = this.#index(name);
-    const old = this.columns[at]!;
     const own = columnText(text);
+    for (const part of own.parts) this.#vacateName(part, [own.name]);
+    const old = this.columns[at]!;
     const collation = isText(old) && !hasMarker(this.constraints) ? collationOfColumn(old) : this.#collation;
     const column = isCollated ? own : collated(own, collation);
     const isKey = column.parts.some(isPrimary);
@@ -211,6 +215,7 @@ export class TableDraft {
       if (this.hasPrimary && !isImplied) throw twoPrimaryKeys();
       for (const name of added.columns) this.#fill(name);
     }
+    this.#vacateName(added, added.columns);
     const isTaken = this.#named.some(({ kind, name }) =>
       kind === added.kind && name !== undefined && added.name !== undefined && isSame(name, added.name)
     );
@@ -220,6 +225,29 @@ export class TableDraft {
     }
     this.constraints = [...this.constraints, this.#withName(added)];
     return this.constraints.at(-1)!;
+  }
+
+  /**
+   * Frees a new constraint's name if a different constraint has it only because the table was renamed. That one gets
+   * its former name back.
+   */
+  #vacateName(added: Part, columns: readonly string[]): void {
+    const { name } = added;
+    if (name === undefined) return;
+    const vacated = <T extends Part>(part: T, own: readonly string[]): T => {
+      const { kind, formerNames: all = [] } = part;
+      if (all.length === 0 || (kind === "CHECK") !== (added.kind === "CHECK")) return part;
+      const formerNames = all.filter((each) => !isSame(each, name));
+      if (!isSame(part.name!, name)) return { ...part, formerNames };
+      const isOriginal = isSame(all[0]!, name);
+      if (isOriginal || meaningOf(part, own) === meaningOf(added, columns)) return part;
+      return { ...part, formerNames, name: all[0] };
+    };
+    this.constraints = this.constraints.map((each) => vacated(each, each.columns));
+    this.columns = this.columns.map((column) => ({
+      ...column,
+      parts: column.parts.map((part) => vacated(part, [column.name])),
+    }));
   }
 
   /** Names a new check or foreign key. As in MySQL, its number follows the highest one in use. */
@@ -246,7 +274,7 @@ export class TableDraft {
   }
 
   get #named(): readonly Part[] {
-    return [...this.columns.flatMap(({ parts }) => parts), ...this.constraints];
+    return allParts(this);
   }
 
   /** Drops the named constraint if its kind matches `kinds`, and returns whether it existed. */
@@ -260,6 +288,14 @@ export class TableDraft {
       parts: column.parts.filter((part) => !isMeant(part)),
     }));
     return true;
+  }
+
+  /** Like `release`, for the only constraint that had this name before the table was renamed. */
+  releaseRenamed(name: string, kinds: RegExp): boolean {
+    const found = this.#named.filter(({ kind, formerNames = [] }) =>
+      kinds.test(kind) && formerNames.some((each) => isSame(each, name))
+    );
+    return found.length === 1 && this.release(found[0]!.name!, kinds);
   }
 
   /** @returns the parameters of REDEFINE_TABLE, or undefined if nothing changed */
@@ -309,6 +345,17 @@ export class TableDraft {
       return { ...column, parts };
     });
   }
+}
+
+/** Returns a string that is equal for two spellings of one check or foreign key. */
+function meaningOf({ kind, text }: Part, columns: readonly string[]): string {
+  const words = [...tokensOf(text)].map(({ text }) =>
+    text.startsWith("'") ? text : unquote(text).toLowerCase()
+  );
+  if (kind === "CHECK") return words.join(" ");
+  const [target, ...actions] = words.slice(words.indexOf("references")).join(" ").split(" on ");
+  const effective = actions.filter((action) => !/ (?:no action|restrict)$/.test(action)).sort();
+  return [columns.join().toLowerCase(), target, ...effective].join(" on ");
 }
 
 function collated(column: ColumnText, collation: DeclaredCollation): ColumnText {

@@ -2,6 +2,7 @@
 import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { quotedName } from "../literals.ts";
 import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
+import { formerNamesAt, formerNamesText } from "./former_names.ts";
 import { noteOf, optionsNote } from "./notes.ts";
 
 type PartKind =
@@ -23,6 +24,10 @@ export interface Part {
   /** The name given with CONSTRAINT. */
   readonly name: string | undefined;
   readonly text: string;
+  /** The names that it had before its table was renamed, oldest first. */
+  readonly formerNames?: readonly string[];
+  /** The offset after the constraint in the SQL that was parsed. */
+  readonly end?: number;
 }
 
 export interface ColumnText {
@@ -88,7 +93,7 @@ function columnOf(text: string, tokens: Tokens): ColumnText {
     if (word === "CONSTRAINT") name = unquote(part[1]?.text ?? "");
     else {
       const kind = word === "AS" ? "GENERATED" : word as PartKind;
-      parts.push({ kind, name, text: textOf(text, part) });
+      parts.push({ kind, name, ...contentOf(text, part) });
       name = undefined;
     }
   }
@@ -117,9 +122,21 @@ function constraintOf(text: string, tokens: Tokens): ConstraintText {
   return {
     kind,
     name: isNamed ? unquote(tokens[1]!.text) : undefined,
-    text: textOf(text, own),
+    ...contentOf(text, own),
     columns: partsOf(list ?? []).map(([column]) => unquote(column!.text)),
   };
+}
+
+function contentOf(text: string, tokens: Tokens): Omit<Part, "kind" | "name"> {
+  const { end } = tokens.at(-1)!;
+  return { text: textOf(text, tokens), formerNames: formerNamesAt(text, end), end };
+}
+
+/** Returns the column constraints and the table constraints, in their written order. */
+export function allParts(
+  { columns, constraints }: Pick<TableText, "columns" | "constraints">,
+): readonly Part[] {
+  return [...columns.flatMap(({ parts }) => parts), ...constraints];
 }
 
 /** Returns the part of CREATE TABLE that follows the table name. */
@@ -132,6 +149,7 @@ export function definitionOf({ columns, constraints, options, comment }: TableTe
   return `(${optionsNote({ comment })}${list})${options === "" ? "" : ` ${options}`}`;
 }
 
-export function partText({ name, text }: Part): string {
-  return name === undefined ? text : `CONSTRAINT ${quotedName(name)} ${text}`;
+export function partText({ name, text, formerNames }: Part): string {
+  return (name === undefined ? text : `CONSTRAINT ${quotedName(name)} ${text}`) +
+    formerNamesText(formerNames);
 }

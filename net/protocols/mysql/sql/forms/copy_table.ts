@@ -6,6 +6,7 @@ import type { TableName } from "../grammar/tables.ts";
 import { inBackticks, plainName, toBinary } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import { splitList } from "../top_level.ts";
+import { withoutFormerNames } from "../definition/former_names.ts";
 import { timestampTrigger } from "../definition/names.ts";
 
 const QUOTED = '(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|\\[[^\\]]*\\]|[\\w$\\x80-\\uffff]+)';
@@ -32,7 +33,7 @@ export function copyTable(
   for (const { type, name, sql } of schema) {
     const text = toBinary(sql);
     if (type === "table") {
-      const body = withoutForeignKeys(text.replace(TABLE, "")).replace(
+      const body = withoutForeignKeys(withoutFormerNames(text).replace(TABLE, "")).replace(
         CHECK_NAME,
         (_, suffix) => `CONSTRAINT ${inBackticks(plainName(to.table.text) + suffix)} CHECK`,
       );

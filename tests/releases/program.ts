@@ -3,6 +3,7 @@ import { ok } from "node:assert/strict";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Database } from "../../net/client/database.ts";
+import { PacketClient } from "../mysql/packet_client.ts";
 import type { ClientModules } from "../scripts/client_modules.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import { FaultyProxy } from "./faulty_proxy.ts";
@@ -37,6 +38,8 @@ export interface ProgramContext {
   command(words: readonly string[], input?: string): Promise<{ code: number; out: string }>;
   /** Returns a path in the program's own directory, and writes the text to it if one is given. */
   file(name: string, text?: string): string;
+  /** Opens a MySQL connection. It returns the last statement's rows, `"ok"`, or the first error's number. */
+  mysql(): Promise<(...statements: string[]) => Promise<unknown>>;
   /** Returns a proxy to the node, and the program's database as a client sees it through that proxy. */
   proxied(): Promise<{ proxy: FaultyProxy; db: Database }>;
 }
@@ -75,6 +78,21 @@ export async function runProgram(program: Program, node: ReleaseNode, database: 
       Deno.mkdirSync(dirname(path), { recursive: true });
       if (text !== undefined) Deno.writeTextFileSync(path, text);
       return path;
+    },
+    async mysql() {
+      const connection = await PacketClient.connect(node.mysqlPort);
+      stack.defer(() => connection.close());
+      await connection.logIn("root");
+      await connection.run(`CREATE DATABASE IF NOT EXISTS ${database}`, `USE ${database}`);
+      return async (...statements) => {
+        let outcome: unknown;
+        for (const sql of statements) {
+          const result = await connection.query(sql);
+          if ("error" in result) return result.error;
+          outcome = "rows" in result ? result.rows : "ok";
+        }
+        return outcome;
+      };
     },
     async proxied() {
       const proxy = stack.use(await FaultyProxy.start(url));

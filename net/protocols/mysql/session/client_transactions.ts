@@ -26,7 +26,7 @@ import {
   only,
   ROLLBACK,
 } from "../sql/client_statement.ts";
-import type { Locking } from "../sql/locking.ts";
+import type { Locking, NamedTable } from "../sql/locking.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import { type Overrides, type Setting, Variables } from "../sql/settings.ts";
 import type { Warning } from "../values/assignment.ts";
@@ -36,6 +36,7 @@ import { DeferredSavepoints } from "./deferred_savepoints.ts";
 import { DATABASE_DEFAULT } from "./default_database.ts";
 import { FLUSH_IGNORED, FLUSH_IN_TRANSACTION, FlushLockHeld } from "./flush_locks.ts";
 import { OtherReads } from "./other_reads.ts";
+import type { LockedDatabase } from "./read_locks.ts";
 import { type Reading, SessionSnapshots, type SessionSnapshotsDeps } from "./session_snapshots.ts";
 import { TableLocks } from "./table_locks.ts";
 import { TransactionSettings } from "./transaction_settings.ts";
@@ -243,7 +244,7 @@ export class ClientTransactions {
     const { kind, readsRows, database = this.#database } = statement;
     if (kind === "begin_immediate" || kind === "call") this.#requireNoFlushLock();
     if (!this.#snapshots.isActive) return this.#enter(statement, signal);
-    const reading = readsRows && (kind === "read" || kind === "call") ? "rows" : "nothing";
+    const reading = readsRows && (kind === "read" || kind === "call") ? statement : "nothing";
     return andThen(
       this.#enter(statement, signal),
       (runs) => this.enterSnapshot(database, reading, signal).then(() => runs),
@@ -420,7 +421,7 @@ export class ClientTransactions {
       this.#lockedUnderFlush = tables.map(({ database }) => database ?? this.#database);
       return await this.#snapshots.lockSome([], signal);
     }
-    const recorded: [string, LogIndex][] = [];
+    const recorded: LockedDatabase[] = [];
     let hasSnapshot = false;
     const seconds = waitSeconds ?? this.variables.get("lock_wait_timeout");
     await this.#tables.lock(tables, this.#database, async (database, { isExclusive, isLocal }) => {
@@ -428,7 +429,9 @@ export class ClientTransactions {
       // Taking the write lock would create a missing database.
       if (access === "write" && database !== this.#database) await this.#deps.node.describeDatabase(database);
       hasSnapshot ||= access === "read";
-      if (access === "read" && !isLocal) recorded.push([database, await this.#changeIndex(database)]);
+      if (access === "read" && !isLocal) {
+        recorded.push([database, await this.#changeIndex(database), this.#namesIn(database, tables)]);
+      }
       const options = {
         access,
         activityId: this.activityId,
@@ -445,7 +448,7 @@ export class ClientTransactions {
     });
   }
 
-  async #flush({ databases }: Locking & { kind: "global" }, signal: CancelSignal): Promise<void> {
+  async #flush({ tables }: Locking & { kind: "global" }, signal: CancelSignal): Promise<void> {
     const { isBegun, holdsLock } = this.session.transaction;
     // The lock's snapshot would hide the transaction's writes from this connection.
     if (this.#hasTableLocks || holdsLock || (isBegun && this.#hasWritten)) {
@@ -453,11 +456,16 @@ export class ClientTransactions {
     }
     if (isBegun) this.warnings.push(FLUSH_IN_TRANSACTION);
     await this.#unlockTables();
-    const named: [string, LogIndex][] = [];
-    for (const database of new Set(databases.map((name) => name ?? this.#database))) {
-      named.push([database, isSystemSchema(database) ? 0 : await this.#changeIndex(database)]);
+    const named: LockedDatabase[] = [];
+    for (const database of new Set(tables.map(({ database }) => database ?? this.#database))) {
+      const index = isSystemSchema(database) ? 0 : await this.#changeIndex(database);
+      named.push([database, index, this.#namesIn(database, tables)]);
     }
     await this.#snapshots.lockAll(this.#database, named, signal);
+  }
+
+  #namesIn(database: string, tables: readonly NamedTable[]): string[] {
+    return tables.filter((table) => (table.database ?? this.#database) === database).map(({ name }) => name);
   }
 
   async #changeIndex(database: string): Promise<LogIndex> {

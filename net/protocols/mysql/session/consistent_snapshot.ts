@@ -28,6 +28,9 @@ interface Part {
   hasRead: boolean;
 }
 
+/** Tests whether a query may read any of the tables, in the state at a log index. */
+export type MayRead = (tables: readonly string[], index: LogIndex) => Promise<boolean>;
+
 const LATEST: LogIndex = Number.MAX_SAFE_INTEGER;
 
 /** The state of all databases at one log index. It starts each session's snapshot on demand. */
@@ -65,19 +68,19 @@ export class ConsistentSnapshot {
 
   /**
    * Prepares a session's transaction for a query.
-   * @param readsRows false for a query about the schema, which may see a newer state
+   * @param mayRead undefined for a query about the schema, which may see a newer state
    * @returns a warning if the rows may be newer than the snapshot
    */
   async open(
     database: string,
     session: Session,
-    readsRows: boolean,
+    mayRead: MayRead | undefined,
     signal: CancelSignal,
   ): Promise<Warning | undefined> {
     const part = this.#parts.get(database) ?? await this.#add(database);
     const index = await session.pinSnapshot(part.index, signal);
-    if (index === undefined || !readsRows) return undefined;
-    this.#requireLockedState(database, part, index);
+    if (index === undefined || mayRead === undefined) return undefined;
+    await this.#requireLockedState(database, part, index, mayRead);
     if (index > part.index || part.index === LATEST) {
       if (part.hasRead) throw stateGone(database);
       part.index = index;
@@ -102,15 +105,22 @@ export class ConsistentSnapshot {
     return (await node.locate(database, LIMITS.moveHoldMsMax)).state === "away";
   }
 
-  #requireLockedState(database: string, { isAway }: Part, shownIndex: LogIndex): void {
+  async #requireLockedState(
+    database: string,
+    { isAway }: Part,
+    shownIndex: LogIndex,
+    mayRead: MayRead,
+  ): Promise<void> {
     // Recording a lock changes the settings database.
     if (database === SETTINGS_DATABASE) return;
     const owner = this.#deps.fleet?.clusterOf(database);
     for (const { connectionId, index, clusters, databases } of this.#locks) {
-      const lockedIndex = databases.find(([name]) => name === database)?.[1] ??
+      const [, ownIndex, tables] = databases.find(([name]) => name === database) ?? [];
+      const lockedIndex = ownIndex ??
         (isAway ? clusters?.find(([name]) => name === owner)?.[1] : index);
       const isUnknown = lockedIndex === undefined && index !== undefined;
       if (!isUnknown && shownIndex <= (lockedIndex ?? LATEST)) continue;
+      if (tables !== undefined && !await mayRead(tables, shownIndex)) continue;
       const change = isUnknown ? "is in another cluster, and may have changed" : "changed";
       throw new MysqlFailure(
         1020,

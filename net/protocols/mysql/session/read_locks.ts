@@ -14,8 +14,11 @@ export interface ReadLock {
   /** The same for each of the fleet's other clusters that responded. */
   readonly clusters?: readonly (readonly [name: string, index: LogIndex])[] | undefined;
   /** Each index belongs to the Raft log of the database's own cluster. */
-  readonly databases: readonly (readonly [name: string, index: LogIndex])[];
+  readonly databases: readonly LockedDatabase[];
 }
+
+/** Without `tables`, the lock covers the whole database. Release 0.9 neither writes nor reads them. */
+export type LockedDatabase = readonly [name: string, index: LogIndex, tables?: readonly string[]];
 
 /** The state of the cluster when a snapshot begins. */
 export interface Present {
@@ -29,6 +32,8 @@ export interface Present {
 
 const QUERY = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault } as const;
 const TABLE = TRANSIENT_TABLES.readLocks;
+/** Each renewal sends the whole record, so a larger one omits its tables. */
+const RECORD_LENGTH_MAX = 16 * 1024;
 
 /**
  * Records the read locks of one node's connections, so that every node can check snapshots against them. Each record is
@@ -46,7 +51,11 @@ export class ReadLocks {
 
   /** @throws NodeError if the record could not be stored */
   async add(account: string, lock: ReadLock, signal: CancelSignal): Promise<void> {
-    await this.#records.take(JSON.stringify(account) + JSON.stringify(lock), lock.connectionId, -1, signal);
+    let record = JSON.stringify(lock);
+    if (record.length > RECORD_LENGTH_MAX) {
+      record = JSON.stringify({ ...lock, databases: lock.databases.map(([name, index]) => [name, index]) });
+    }
+    await this.#records.take(JSON.stringify(account) + record, lock.connectionId, -1, signal);
   }
 
   async remove(connectionId: number): Promise<void> {

@@ -5,12 +5,13 @@ import type { Principal } from "../../../common/principal.ts";
 import type { FleetAccess } from "../../../server/access/fleet_access.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { transactionLost } from "../../../server/sessions/session_transaction.ts";
-import { BEGIN_READ_ONLY } from "../sql/client_statement.ts";
+import { BEGIN_READ_ONLY, type ClientStatement } from "../sql/client_statement.ts";
 import { isSystemSchema } from "../sql/server_tables.ts";
 import type { Warning } from "../values/assignment.ts";
-import { ConsistentSnapshot, type SnapshotNode } from "./consistent_snapshot.ts";
+import { ConsistentSnapshot, type MayRead, type SnapshotNode } from "./consistent_snapshot.ts";
 import { OtherReads } from "./other_reads.ts";
 import type { ReadLock, ReadLocks } from "./read_locks.ts";
+import { mayReadTables } from "./read_tables.ts";
 
 export interface SessionSnapshotsDeps {
   readonly node: Databases & SnapshotNode;
@@ -21,8 +22,8 @@ export interface SessionSnapshotsDeps {
   readonly readLocks: ReadLocks;
 }
 
-/** What a query reads from its database. */
-export type Reading = "rows" | "schema" | "nothing";
+/** What a query reads from its database. A query that reads rows stands for itself. */
+export type Reading = ClientStatement | "schema" | "nothing";
 
 const WRITERS_CONTINUE: Warning = {
   code: 1235,
@@ -162,13 +163,27 @@ export class SessionSnapshots {
     if (reading === "nothing" || isSystemSchema(database)) return;
     const ofTransaction = this.#ofTransaction;
     if (ofTransaction === "failed") throw transactionLost();
-    const readsRows = reading === "rows";
+    const mayRead = reading === "schema" ? undefined : this.#mayRead(database, reading, signal);
     // The lock's own view keeps the state readable after the snapshot's hold has expired.
-    const ofLock = await this.#ofLock?.open(database, await this.#lockedSession(database), readsRows, signal);
+    const ofLock = await this.#ofLock?.open(database, await this.#lockedSession(database), mayRead, signal);
     const warning = session === undefined
       ? ofLock
-      : await ofTransaction?.open(database, session, readsRows, signal);
+      : await ofTransaction?.open(database, session, mayRead, signal);
     if (warning !== undefined) this.#warnings.push(warning);
+  }
+
+  /** Uses its own transaction, because the client's would have to repeat these queries before it can write. */
+  #mayRead(database: string, query: ClientStatement, signal: CancelSignal): MayRead {
+    return async (tables, index) => {
+      const session = this.#openSession(database);
+      try {
+        await session.run(BEGIN_READ_ONLY, []);
+        const isSameState = await session.pinSnapshot(index, signal) === index;
+        return !isSameState || await mayReadTables(session, query, tables, signal);
+      } finally {
+        await session.close();
+      }
+    };
   }
 
   async #lockedSession(database: string): Promise<Session> {

@@ -210,6 +210,79 @@ Deno.test("a snapshot on any node fails if a database changed after the same acc
   }
 });
 
+Deno.test("a read lock on some tables fails only the queries that read them", async () => {
+  await using sessions = await MysqlSessions.start(2);
+  const holder = sessions.connect();
+  const writer = sessions.connect();
+  await writer.run(
+    "CREATE TABLE visit (n INT, KEY (n))",
+    "CREATE INDEX n ON t (n)",
+    "CREATE VIEW of_t AS SELECT n FROM t",
+    "CREATE VIEW of_visit AS SELECT n FROM visit",
+  );
+  await sessions.cluster.execute("CREATE VIRTUAL TABLE own USING fts5(n)");
+  const unlocked = [
+    "SELECT n FROM t",
+    "SELECT visit.n FROM of_t AS visit WHERE n <> @n OR 'visit' = 'visit'",
+    "SET @n = (SELECT max(n) FROM t)",
+    "SELECT n FROM own",
+    "SELECT n FROM t, information_schema.TABLES WHERE TABLE_SCHEMA = 'main'",
+  ];
+  const locked = [
+    "SELECT count(*) FROM visit",
+    "SELECT _rowid_, n FROM visit",
+    "SELECT n FROM of_visit",
+    "SELECT n FROM t WHERE n IN (SELECT n FROM visit WHERE n = 1 OR n > 5)",
+    "SET @a = (SELECT max(n) FROM t), @b = (SELECT max(n) FROM visit)",
+    "SELECT n FROM visit, information_schema.TABLES WHERE TABLE_SCHEMA = 'main'",
+    "CALL shop.buy()",
+  ];
+  const locks = [
+    "LOCK TABLES VISIT READ, visit v READ",
+    "FLUSH TABLES visit WITH READ LOCK",
+    "LOCK TABLES of_visit READ",
+  ];
+  for (const [at, lock] of locks.entries()) {
+    const client = sessions.connect(1 + at % 2);
+    await holder.run(lock);
+    await writer.run("UPDATE t SET n = n + 1");
+    await client.run(SNAPSHOT, ...unlocked);
+    for (const sql of locked) await client.expect(sql, 1020);
+    // The check's own queries cause no conflict.
+    await client.run(SNAPSHOT, "SELECT n FROM own");
+    await writer.run(`CREATE TABLE later${at} (n INT)`);
+    await client.run("INSERT INTO visit VALUES (1)", "COMMIT");
+  }
+
+  const client = sessions.connect(2);
+  await sessions.cluster.execute("CREATE VIRTUAL TABLE search USING fts5(n, content='of_visit')");
+  await holder.run("LOCK TABLES visit READ");
+  await writer.run("UPDATE t SET n = n + 1");
+  await client.expect(`${SNAPSHOT}; SELECT n FROM search`, 1020);
+
+  // The snapshot's schema decides, and a locked table that it lacks may have any name.
+  await writer.run("CREATE OR REPLACE VIEW of_visit AS SELECT n FROM t");
+  await client.expect("SELECT n FROM of_visit", 1020);
+  await client.run("SELECT n FROM t");
+  await writer.run("RENAME TABLE visit TO renamed");
+  await client.expect(`${SNAPSHOT}; SELECT n FROM renamed`, 1020);
+
+  await holder.run(`LOCK TABLES ${Array.from({ length: 2_000 }, (_, at) => `renamed r${at} READ`)}`);
+  await writer.run("UPDATE t SET n = n + 1");
+  await client.expect(`${SNAPSHOT}; SELECT n FROM t`, 1020);
+});
+
+Deno.test("v13/table_read_lock.sql: a stored read lock names its tables", async () => {
+  await using sessions = await MysqlSessions.start();
+  const golden = Deno.readTextFileSync(
+    new URL("../../../../tests/formats/v13/table_read_lock.sql", import.meta.url),
+  );
+  for (const sql of golden.trim().split("\n")) await sessions.cluster.execute(sql, SETTINGS_DATABASE);
+  const client = sessions.connect();
+  await client.run("CREATE TABLE visit (n INT)", SNAPSHOT, "SELECT n FROM visit");
+  await client.expect("SELECT n FROM t", 1020);
+});
+
 Deno.test("READ LOCAL, and a lock that BEGIN or a disconnect released, fail no snapshot", async () => {
   await using sessions = await withShop();
   const holder = sessions.connect();

@@ -135,9 +135,10 @@ export class SqliteRunner {
     signal: CancelSignal,
   ): Promise<ShownQuery> | undefined {
     return this.#browser.query(statement, parameters, this.facts.database)?.then(async (query) => {
-      const reading = statement.readsRows ? "rows" : query.readsSchema ? "schema" : "nothing";
+      const shown = { ...statement, ...only(query.text), ...query, definitions: [] };
+      const reading = statement.readsRows ? shown : query.readsSchema ? "schema" : "nothing";
       await this.transactions.enterSnapshot(query.database ?? this.facts.database, reading, signal);
-      return { ...statement, ...only(query.text), ...query, definitions: [] };
+      return shown;
     });
   }
 

@@ -13,19 +13,21 @@ export interface LockType {
   readonly isLocal: boolean;
 }
 
-export interface LockedTable extends LockType {
+export interface NamedTable {
   /** Undefined for the client's current database. */
   readonly database: string | undefined;
   readonly name: string;
 }
+
+export type LockedTable = NamedTable & LockType;
 
 export type Locking =
   & (
     /** FOR UPDATE is exclusive. FOR SHARE and LOCK IN SHARE MODE are not. */
     | { readonly kind: "rows"; readonly isExclusive: boolean; readonly skipsLocked?: true }
     | { readonly kind: "tables"; readonly tables: readonly LockedTable[] }
-    /** FLUSH TABLES WITH READ LOCK or FOR EXPORT. `databases` has one entry for each table that it names. */
-    | { readonly kind: "global"; readonly databases: readonly LockedTable["database"][] }
+    /** FLUSH TABLES WITH READ LOCK or FOR EXPORT. Without `tables`, it covers every database. */
+    | { readonly kind: "global"; readonly tables: readonly NamedTable[] }
     | { readonly kind: "unlock" }
   )
   & {
@@ -112,8 +114,9 @@ function flushLock(tokens: Tokens): Locking | undefined {
   );
   if (end < 0) return undefined;
   const names = listOf(tokens.slice(tokens.findIndex(({ word }) => TABLES.test(word)) + 1, end));
-  const databases = names.map((part) => tableNameAt(part, 0).database);
-  return { kind: "global", databases: databases.map((database) => database && nameOf(database)) };
+  const tables = names.map((part) => tableNameAt(part, 0))
+    .map(({ database, table }) => ({ database: database && nameOf(database), name: nameOf(table) }));
+  return { kind: "global", tables };
 }
 
 function lockedTable(tokens: Tokens): LockedTable {

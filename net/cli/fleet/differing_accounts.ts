@@ -12,6 +12,11 @@ export interface DifferingAccount {
   readonly differences: readonly string[];
 }
 
+export interface ComparedAccount extends DifferingAccount {
+  /** The members that have no copy. */
+  readonly missingFrom: readonly string[];
+}
+
 export const ACCOUNTS_ADVICE: string = "run the intended ALTER USER, GRANT or REVOKE statement again " +
   "(also in each cluster that runs 0.8.0), or remove the user with walraft token revoke";
 /** An account statement reaches all clusters within this time. Its copies differ until then. */
@@ -31,18 +36,26 @@ export async function* tokensOf({ client, call }: Peer, condition = "true"): Asy
   }
 }
 
-/** Reports only the differences that outlast a statement in progress. */
-export async function differingAccounts(peers: readonly Peer[]): Promise<DifferingAccount[]> {
+/**
+ * Returns the accounts that differ, or that one of the `members` lacks. It reports only what outlasts a statement in
+ * progress.
+ */
+export async function differingAccounts(
+  peers: readonly Peer[],
+  members: readonly string[] = [],
+): Promise<ComparedAccount[]> {
   if (peers.length < 2) return [];
-  const earlier = new Map((await compare(peers)).map(({ id, differences }) => [id, differences]));
+  const earlier = new Map((await compare(peers, members)).map((account) => [account.id, account]));
   if (earlier.size === 0) return [];
   await sleep(STATEMENT_MS);
-  return (await compare(peers)).filter(({ id, differences }) =>
-    differences.some((part) => earlier.get(id)?.includes(part))
+  return (await compare(peers, members)).filter((account) =>
+    (["differences", "missingFrom"] as const).some((list) =>
+      account[list].some((part) => earlier.get(account.id)?.[list].includes(part))
+    )
   );
 }
 
-async function compare(peers: readonly Peer[]): Promise<DifferingAccount[]> {
+async function compare(peers: readonly Peer[], members: readonly string[]): Promise<ComparedAccount[]> {
   const accounts = new Map<string, Map<string, TokenRow>>();
   await onEach(peers, "read the MySQL users of", async (peer) => {
     for await (const rows of tokensOf(peer, "instr(id, '@')")) {
@@ -53,8 +66,10 @@ async function compare(peers: readonly Peer[]): Promise<DifferingAccount[]> {
     id,
     copies,
     differences: accountDifferences([...copies.values()]),
+    missingFrom: members.filter((name) => !copies.has(name)).sort(),
   }))
-    .filter(({ differences }) => differences.length > 0).sort((a, b) => a.id < b.id ? -1 : 1);
+    .filter(({ differences, missingFrom }) => differences.length + missingFrom.length > 0)
+    .sort((a, b) => a.id < b.id ? -1 : 1);
 }
 
 export function differenceText({ id, copies, differences }: DifferingAccount): string {

@@ -57,7 +57,8 @@ export const FLEET = clientCommand({
   notes:
     `A fleet is a set of clusters that share one namespace of databases. Start all their nodes with the same --fleet.
 
-  status     shows each cluster's size and load, unfinished moves and differing MySQL users; exits with 1 on a problem
+  status     shows each cluster's size and load, unfinished moves, and differing or missing MySQL users;
+             exits with 1 on a problem
   init       starts a fleet with the cluster at --url, which may be in use
   join       adds the new, empty cluster at --url, and copies the fleet's tokens and defaults to it
   leave      removes a cluster that has no databases, or that never finished joining

@@ -6,7 +6,12 @@ import { alignTable, formatBytes, visible } from "../../common/table_format.ts";
 import { EXIT } from "../command.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { formatJson } from "../terminal/json_output.ts";
-import { ACCOUNTS_ADVICE, differenceText, differingAccounts } from "./differing_accounts.ts";
+import {
+  ACCOUNTS_ADVICE,
+  type ComparedAccount,
+  differenceText,
+  differingAccounts,
+} from "./differing_accounts.ts";
 import { type FleetContext, type Peer, peersOf, requireFleet } from "./peers.ts";
 
 interface ClusterReport extends Pick<Peer, "name" | "clusterId" | "urls" | "state"> {
@@ -34,6 +39,8 @@ const LOAD_MS = 60_000;
 const MOVES_SHOWN_MAX = 20;
 /** The number of names with two owners that are confirmed per cluster. `walraft fleet repair` lists all. */
 const CONFLICTS_SHOWN_MAX = 20;
+const MISSING_ADVICE = "a user cannot read the databases of a cluster that lacks it; " +
+  "run its CREATE USER and GRANT statements again, or remove it with walraft token revoke";
 
 export async function showFleet(
   { json, timeoutMs }: { readonly json: boolean; readonly timeoutMs: number },
@@ -48,26 +55,34 @@ export async function showFleet(
     problems.map((problem) => `cluster ${name}: ${problem}`)
   );
   // Like the unfinished moves, the accounts need a leader and an admin token.
-  const accounts = await differingAccounts(peers.filter((_, at) => found[at]!.moves !== undefined)).catch(
+  const readable = peers.filter((_, at) => found[at]!.moves !== undefined);
+  const members = readable.filter(({ state }) => state === "member").map(({ name }) => name);
+  const accounts = await differingAccounts(readable, members).catch(
     (error) => {
       context.signal.throwIfAborted();
       output.stderr(`Warning: ${describeError(error)}\n`);
       return [];
     },
   );
+  const differing = accounts.filter(({ differences }) => differences.length > 0);
+  const missingUsers = accounts.flatMap(({ id, missingFrom }) =>
+    missingFrom.length > 0 ? [{ id, missingFrom }] : []
+  );
   if (json) {
-    const differingUsers = accounts.map(({ copies, ...account }) => ({
-      ...account,
+    const differingUsers = differing.map(({ id, differences, copies }) => ({
+      id,
+      differences,
       clusters: [...copies.keys()].sort(),
     }));
-    output.stdout(formatJson({ id, cluster, clusters, differingUsers }));
+    output.stdout(formatJson({ id, cluster, clusters, differingUsers, missingUsers }));
   } else {
     const header = ["cluster", "state", "databases", "size", "free disk", "reads/s", "writes/s", "urls"];
     const isNumber = header.map((_, at) => at >= 2 && at < 7);
     output.stdout(`Fleet ${id}\n\n${alignTable(header, clusters.map(toRow), isNumber, output.columns)}`);
     const sections = {
       "Unfinished moves": clusters.flatMap(moveLines),
-      "Differing users": accounts.length === 0 ? [] : [...accounts.map(differenceText), ACCOUNTS_ADVICE],
+      "Differing users": differing.length === 0 ? [] : [...differing.map(differenceText), ACCOUNTS_ADVICE],
+      "Missing users": missingUsers.length === 0 ? [] : [...missingUsers.map(absenceText), MISSING_ADVICE],
       "Problems": problems,
     };
     for (const [heading, lines] of Object.entries(sections)) {
@@ -77,6 +92,12 @@ export async function showFleet(
     }
   }
   return problems.length === 0 ? EXIT.ok : EXIT.failure;
+}
+
+function absenceText({ id, missingFrom }: Pick<ComparedAccount, "id" | "missingFrom">): string {
+  return `the MySQL user ${id} is missing from cluster${missingFrom.length > 1 ? "s" : ""} ${
+    missingFrom.join(", ")
+  }`;
 }
 
 /** Adds a problem for each name that two clusters serve. A database that is moving can be in two lists too. */

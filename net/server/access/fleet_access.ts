@@ -6,16 +6,25 @@ import type { KeptToken } from "./tokens.ts";
 /** What one client can do in all clusters of a fleet. `net/server/relay` implements it. */
 export interface FleetAccess {
   /**
-   * Lists the names of the client's databases in order. Returns undefined while a cluster runs release 0.8.
+   * Lists the client's databases. Returns undefined while a cluster runs release 0.8.
    * @throws NodeError if the list could be incomplete
    */
-  listDatabases(): Promise<string[] | undefined>;
+  listDatabases(): Promise<FleetNames | undefined>;
+  /** Whether a relayed call failed because the database's cluster does not have the client's user or token. */
+  lacksAccount(error: unknown): Promise<boolean>;
   /** Returns the present log index of each other cluster that responds. */
   logIndexes(): Promise<[cluster: string, index: LogIndex][]>;
   /** Returns the cluster to which the database's statements are being relayed. */
   clusterOf(database: string): string | undefined;
   /** Begins one account statement. Returns undefined if there is no other cluster. */
   changeAccounts(): Promise<AccountChanges | undefined>;
+}
+
+export interface FleetNames {
+  /** The names in order. */
+  readonly names: string[];
+  /** The cluster of each listed database that the client cannot read, because that cluster lacks its account. */
+  readonly unreadable: ReadonlyMap<string, string>;
 }
 
 /** Changes accounts in every cluster that is available, and records the others. */

@@ -6,7 +6,7 @@ import { mayHaveDatabases } from "../../../core/base/names/moved_names.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { may, mayCallSome, type Principal } from "../../common/principal.ts";
-import { isVisible } from "../access/fleet_access.ts";
+import { type FleetNames, isVisible } from "../access/fleet_access.ts";
 import { isAccount, principalOf, type Tokens, toToken } from "../access/tokens.ts";
 import { namePage } from "./cluster_calls.ts";
 import { isRejection, missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
@@ -20,7 +20,14 @@ interface CatalogDeps {
   readonly client: Principal;
 }
 
-interface Part extends NamePage {
+type AccountDeps = Pick<CatalogDeps, "clusters" | "client">;
+
+interface ClientPage extends NamePage {
+  /** Set if the cluster lacks the client's account. */
+  readonly isUnreadable?: true;
+}
+
+interface Part extends ClientPage {
   readonly cluster: string;
 }
 
@@ -28,7 +35,7 @@ interface Part extends NamePage {
 const LOOKUPS_MAX = 16;
 
 /** See `FleetAccess.listDatabases`. */
-export async function listFleetNames(deps: CatalogDeps): Promise<string[] | undefined> {
+export async function listFleetNames(deps: CatalogDeps): Promise<FleetNames | undefined> {
   const { node } = deps;
   const view = await node.fleetView();
   if (view === undefined) return undefined;
@@ -37,7 +44,7 @@ export async function listFleetNames(deps: CatalogDeps): Promise<string[] | unde
   const missed = new Map<string, unknown>();
   const read = async (cluster: string): Promise<void> => {
     for (let after: string | null = ""; after !== null;) {
-      const page: NamePage =
+      const page: ClientPage =
         await (cluster === view.cluster ? namePage(node, after) : pageOf(cluster, after, deps));
       parts.push({ ...page, cluster });
       after = page.next;
@@ -57,27 +64,57 @@ export async function listFleetNames(deps: CatalogDeps): Promise<string[] | unde
   const unlisted = mayHaveDatabases(parts.flatMap(({ moved }) => moved), left).filter((name) =>
     !names.has(name)
   );
+  const unreadable = new Map(
+    parts.flatMap(({ cluster, names, isUnreadable }) =>
+      isUnreadable ? names.map((name) => [name, cluster]) : []
+    ),
+  );
   await forEachConcurrently(unlisted, LOOKUPS_MAX, async (name) => {
-    if (await isVisible(node, name)) names.add(name);
+    const isFound = await isVisible(node, name).catch(async (error) => {
+      if (!await isMissingAccount(error, deps)) throw error;
+      const { cluster } = error.details;
+      const exists = await deps.clusters.call(cluster, "has", { database: name });
+      if (exists) unreadable.set(name, cluster);
+      return exists;
+    });
+    if (isFound) names.add(name);
   });
-  return [...names].sort();
+  return { names: [...names].sort(), unreadable };
 }
 
-/** Returns the names that the client may see by the grants of both clusters. */
-async function pageOf(cluster: string, after: string, deps: CatalogDeps): Promise<NamePage> {
+/** See `FleetAccess.lacksAccount`. */
+export async function isMissingAccount(error: unknown, deps: AccountDeps): Promise<boolean> {
+  if (!(error instanceof NodeError) || !isRejection(error.cause)) return false;
+  return await lacksAccount(String(error.details.cluster), deps).catch(() => false);
+}
+
+async function lacksAccount(
+  cluster: string,
+  { clusters, client: { credential } }: AccountDeps,
+): Promise<boolean> {
+  return credential?.kind === "password" &&
+    await clusters.call(cluster, "account", { id: credential.id }) === null;
+}
+
+/** Returns the names that the client may see by the grants of both clusters, or of the only one that has its account. */
+async function pageOf(cluster: string, after: string, deps: CatalogDeps): Promise<ClientPage> {
   const { clusters, client } = deps;
   const isGranted = (name: string): boolean => maySee(client, name);
-  const { names, moved, next } = await clusters.call(cluster, "list", { after }, client.credential).then(
+  const page: ClientPage = await clusters.call(cluster, "list", { after }, client.credential).then(
     async (page) => await pageOfDifferingAccount(cluster, after, deps) ?? page,
     async (error) => {
       if (!isRejection(error)) throw error;
-      // An account from release 0.8 need not exist in a cluster that has none of its databases.
+      // Release 0.8 created an account in only one cluster.
       const page = await clusters.call(cluster, "list", { after });
-      if (page.names.some(isGranted)) throw error;
-      return page;
+      if (page.names.some(isGranted) && !await lacksAccount(cluster, deps)) throw error;
+      return { ...page, isUnreadable: true };
     },
   );
-  return { names: names.filter(isGranted), moved: moved.filter(({ name }) => isGranted(name)), next };
+  return {
+    ...page,
+    names: page.names.filter(isGranted),
+    moved: page.moved.filter(({ name }) => isGranted(name)),
+  };
 }
 
 /**

@@ -167,11 +167,97 @@ Deno.test("a MySQL listing fails if an owner hides a database that the client's 
   const connected = await fixture.mysql("a", "two@%", "pw");
   await (await fixture.mysql("a")).run("REVOKE SELECT ON in_b.* FROM two");
   await connected.expect("USE in_a; SHOW DATABASES", "in_a");
-  await fleet.execute("c", "_walraft", "DELETE FROM tokens");
+  await fleet.execute("c", "_walraft", "UPDATE tokens SET digest = hex(randomblob(32))");
   await expect("wide", 1205);
   await expect("near", "in_a");
   fixture.cut("c");
   await expect("exact", "in_b");
+});
+
+Deno.test("a user that a cluster lacks gets its databases' names, but never an empty list of their tables", async () => {
+  await using fixture = await start();
+  const { fleet } = fixture;
+  const admin = await fixture.mysql("a");
+  await admin.run("GRANT SELECT ON *.* TO wide IDENTIFIED BY 'pw'", "CREATE USER exact IDENTIFIED BY 'pw'");
+  for (const name of "abc") await admin.run(`GRANT SELECT ON in_${name}.* TO exact`);
+  await fleet.execute("b", "hidden", "CREATE TABLE other (n)");
+  // Release 0.8 created a user only in the client's cluster.
+  await fleet.execute("b", "_walraft", "DELETE FROM tokens");
+  for (const user of ["wide@%", "exact@%"]) {
+    const a = await fixture.mysql("a", user, "pw");
+    await a.run("USE in_a");
+    await a.expect("SHOW DATABASES", `${user === "wide@%" ? "hidden|" : ""}in_a|in_b|in_c`, 0);
+    for (
+      const sql of [
+        "SHOW DATABASES LIKE 'in\\_b'",
+        "SHOW DATABASES LIKE 'in_b'",
+        `${SCHEMATA} WHERE SCHEMA_NAME = 'in_b'`,
+      ]
+    ) {
+      await a.expect(sql, "in_b", 0);
+    }
+    for (
+      const condition of [
+        "1",
+        "TABLE_SCHEMA LIKE 'in%'",
+        "TABLE_SCHEMA NOT IN ('in_b')",
+        "TABLE_SCHEMA <> 'in_b'",
+      ]
+    ) {
+      await a.expect(`${TABLES} AND ${condition}`, "in_a|in_c", 1);
+    }
+    match(String(await a.query("SHOW WARNINGS")), /omits the tables in cluster b, which lacks your user/);
+    await a.expect(`${TABLES} AND TABLE_SCHEMA = 'in_c'`, "in_c", 0);
+    await a.expect(INDIRECT[0]!, "in_a", 0);
+    const many = Array.from({ length: 17 }, (_, at) => `'none${at}'`);
+    const naming = [
+      "SHOW TABLES FROM in_b",
+      "SHOW TABLE STATUS FROM in_b",
+      "SHOW TRIGGERS FROM in_b",
+      `${TABLES} AND TABLE_SCHEMA IN ('in_a', 'in_b')`,
+      `${TABLES} AND TABLE_SCHEMA IN (${many}, 'in_b')`,
+      `${TABLES} OR LOWER(TABLE_SCHEMA) = 'in_b'`,
+      ...INDIRECT.map((sql) => sql.replaceAll("in_a", "in_b")),
+    ];
+    for (const sql of naming) await a.expect(sql, 1152);
+  }
+  const a = await fixture.mysql("a", "wide@%", "pw");
+  await a.run("USE in_a");
+
+  // Cluster c responds after its database has moved to b, so no list has that name.
+  const { clusters } = fixture.node("a").relay;
+  const call = clusters.call.bind(clusters);
+  const moved = Promise.withResolvers<void>();
+  clusters.call = (name, ...rest) =>
+    name === "c" ? moved.promise.then(() => call(name, ...rest)) : call(name, ...rest);
+  const listing = a.send(`${SCHEMATA} WHERE SCHEMA_NAME NOT IN (${TABLES}) AND SCHEMA_NAME LIKE 'in%'`);
+  await fleet.advance(100);
+  await fleet.move("in_c", "c", "b");
+  moved.resolve();
+  deepStrictEqual(await fleet.finish(listing), "in_b|in_c");
+
+  await admin.run("GRANT SELECT ON *.* TO wide");
+  await a.expect(TABLES, "in_a|in_b|in_c", 0);
+  fixture.cut("c");
+  await a.expect(LIST, 1205);
+});
+
+Deno.test("a user can log in without a database, although the first one moved to a cluster that lacks it", async () => {
+  await using fixture = await start();
+  const { fleet } = fixture;
+  await fleet.execute("a", "first", "CREATE TABLE t (n)");
+  await fleet.move("first", "a", "b");
+  const grants = ["*.* TO wide", "first.* TO exact", "in_a.* TO exact"];
+  await (await fixture.mysql("a")).run(...grants.map((grant) => `GRANT ALL ON ${grant} IDENTIFIED BY 'pw'`));
+  await fleet.execute("b", "_walraft", "DELETE FROM tokens");
+  for (const user of ["wide@%", "exact@%"]) {
+    const a = await fixture.mysql("a", user, "pw");
+    await fleet.finish(a.commands.begin());
+    await a.expect("CREATE TABLE u (n INT)", 1044);
+    if (user === "exact@%") await a.run("USE in_a");
+    await a.expect("SHOW DATABASES LIKE 'f%'", "first");
+    await a.expect(`${TABLES} AND TABLE_SCHEMA <> 'in_c'`, "in_a", 1);
+  }
 });
 
 Deno.test("a MySQL listing finds a database that moves meanwhile, and fails on a name with two owners", async () => {
@@ -210,7 +296,8 @@ Deno.test("a listing reads several pages, and looks up no dropped database", asy
     listDatabases: (_: string, range: NameRange) => inRange(databases, range),
     describeMoved: (range: NameRange) => inRange(all, range),
   };
-  deepStrictEqual(await listFleetNames({ node, client: ADMIN } as never), databases.map(({ name }) => name));
+  const listed = await listFleetNames({ node, client: ADMIN } as never);
+  deepStrictEqual(listed?.names, databases.map(({ name }) => name));
 });
 
 Deno.test("MySQL's catalog needs no store, even for a name that does not exist", async () => {

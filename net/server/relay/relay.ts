@@ -6,7 +6,7 @@ import { ADMIN, type Credential, type Principal } from "../../common/principal.t
 import type { Access, ClientRelay } from "../access/access.ts";
 import type { FleetAccess } from "../access/fleet_access.ts";
 import { FleetAccounts } from "./fleet_accounts.ts";
-import { listFleetNames } from "./fleet_catalog.ts";
+import { isMissingAccount, listFleetNames } from "./fleet_catalog.ts";
 import { OtherClusters } from "./other_clusters.ts";
 import { OwnerSettings } from "./owner_settings.ts";
 import type { OpenPorts } from "./relayed_callers.ts";
@@ -57,6 +57,7 @@ export class Relay implements ClientRelay {
     return {
       listDatabases: () =>
         listFleetNames({ node: access.nodeFor(client), clusters, client, tokens: access.tokens }),
+      lacksAccount: (error) => isMissingAccount(error, { clusters, client }),
       logIndexes: () => this.#logIndexes(),
       clusterOf: (database) => routes.of(database)?.cluster,
       async changeAccounts() {

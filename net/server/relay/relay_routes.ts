@@ -70,7 +70,8 @@ export class RelayRoutes {
         unusable = error;
         this.#routes.delete(database);
       } else if (unusable !== undefined && unusable.details.cluster === details.cluster) {
-        throw new NodeError("database_moved", `${message} (cannot relay it: ${unusable.message})`, details);
+        const { message: reason, cause } = unusable;
+        throw new NodeError("database_moved", `${message} (cannot relay it: ${reason})`, details, { cause });
       } else await this.#remember(database, details.cluster!);
       if (hops > 2) await sleep(this.#deps.clock, hops * HOP_PAUSE_MS);
       try {
@@ -119,7 +120,7 @@ export class RelayRoutes {
         if (!(error instanceof LinkFailure)) throw fromOwner(error, route);
         if (error.outcome === "unknown" && CHANGES.has(call.method)) throw outcomeUnknown(route, error);
         if (link !== undefined && error.outcome !== "rejected" && attempt < LINKS_MAX) continue;
-        throw new NotRelayed("database_moved", error.message, { database, cluster });
+        throw new NotRelayed("database_moved", error.message, { database, cluster }, { cause: error });
       }
     }
   }

@@ -33,7 +33,7 @@ import type { Warning } from "../values/assignment.ts";
 import { ownDatabases } from "./database_catalog.ts";
 import { DatabaseLock } from "./database_lock.ts";
 import { DeferredSavepoints } from "./deferred_savepoints.ts";
-import { DATABASE_DEFAULT } from "./default_database.ts";
+import { DATABASE_DEFAULT, NO_DATABASE } from "./default_database.ts";
 import { FLUSH_IGNORED, FLUSH_IN_TRANSACTION, FlushLockHeld } from "./flush_locks.ts";
 import { OtherReads } from "./other_reads.ts";
 import type { LockedDatabase } from "./read_locks.ts";
@@ -157,7 +157,7 @@ export class ClientTransactions {
   /**
    * Selects a database for a non-admin client that did not specify one: `main` if it is visible, or else the
    * first visible database. A database that has moved away still counts, because the client's statements would
-   * otherwise run in a different one.
+   * otherwise run in a different one. If its cluster lacks the client's account, no database is selected.
    */
   async useFirst(): Promise<void> {
     const { node } = this.#deps;
@@ -166,7 +166,11 @@ export class ClientTransactions {
     const names = [...own, ...await node.listMoved()].sort();
     for (const name of names.includes(DATABASE_DEFAULT) ? [DATABASE_DEFAULT, ...names] : names) {
       const exists = own.has(name) || (await node.locate(name, LIMITS.moveHoldMsMax)).state === "away";
-      if (exists) return await this.use(name);
+      if (!exists) continue;
+      return await this.use(name).catch(async (error) => {
+        if (!await this.#deps.fleet?.lacksAccount(error)) throw error;
+        await this.use(NO_DATABASE);
+      });
     }
   }
 

@@ -4,8 +4,8 @@ import type { Databases } from "../../../../core/service/databases.ts";
 import { type Fleet, otherClusters, ownState } from "../../../../core/service/fleet.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import type { Principal } from "../../../common/principal.ts";
-import { type FleetAccess, isVisible } from "../../../server/access/fleet_access.ts";
-import { indirectSchemas, resembles, spells } from "../sql/indirect_schemas.ts";
+import { type FleetAccess, type FleetNames, isVisible } from "../../../server/access/fleet_access.ts";
+import { indirectSchemas, mentionedSchemas, resembles, spells } from "../sql/indirect_schemas.ts";
 import { comparedSchemas, hasOpenBranch, schemasOf, schemataOf } from "../sql/schema_condition.ts";
 import { isSystemSchema, SYSTEM_SCHEMAS } from "../sql/server_tables.ts";
 import type { Warning } from "../values/assignment.ts";
@@ -34,6 +34,8 @@ export interface Catalog {
   readonly databases: readonly string[];
   /** The maximum number of databases whose schemas the query may read without naming them. */
   readonly readsMax: number;
+  /** The databases of which the query may use only the names. */
+  readonly unreadable?: FleetNames["unreadable"];
   readonly warnings?: readonly Warning[];
 }
 
@@ -64,13 +66,17 @@ export async function catalogFor(
   const known = new KnownNames(node, own);
   const schemata = schemataOf(text, parameters);
   const compared = comparedSchemas(text, parameters).map(({ value }) => value);
-  const hasNamed = await known.tryLookUp([...schemata ?? [], ...compared]);
+  // Only a listing has the names from a cluster that lacks the client's account.
+  const needsListing = async (error: unknown): Promise<false> =>
+    await fleet?.lacksAccount(error) ? false : Promise.reject(error);
+  const hasNamed = await known.tryLookUp([...schemata ?? [], ...compared])
+    .catch((error) => readsEach ? Promise.reject(error) : needsListing(error));
   const isOpen = readsEach &&
     (schemasOf(text, parameters, [...known.databases, ...SYSTEM_SCHEMAS]) === undefined ||
       hasOpenBranch(text, parameters));
   const granted = exactGrants(principal);
   const isComplete = (hasNamed && schemata !== undefined && (!isOpen || isJoin)) ||
-    (granted !== undefined && await known.tryLookUp(granted) &&
+    (granted !== undefined && await known.tryLookUp(granted).catch(needsListing) &&
       !granted.some((name) => known.denied.has(name)));
   const complete = { readsMax: Infinity, ...isOpen && isJoin && { warnings: [JOIN_WARNING] } };
   if (isComplete) {
@@ -88,12 +94,43 @@ export async function catalogFor(
     // Such a query is not a listing, so an unrelated cluster's outage only causes a warning.
     if (!await known.hasSpelled(indirect)) throw error;
   });
-  if (all !== undefined) return { ...complete, databases: narrowed(all) };
+  if (all !== undefined) {
+    const warnings = [...complete.warnings ?? [], ...readsEach ? await omissions(all, query, node) : []];
+    return {
+      readsMax: Infinity,
+      databases: narrowed(all.names),
+      unreadable: all.unreadable,
+      ...warnings.length > 0 && { warnings },
+    };
+  }
   await known.lookUp(used, isUsable);
   const databases = narrowed([...known.databases].sort());
   const message = `The result covers only cluster ${view!.cluster}; ` +
     `the fleet's other databases are in ${others.join(", ")}`;
   return { databases, readsMax, warnings: [{ code: 1105, message }] };
+}
+
+/**
+ * Returns a warning for each cluster whose tables a query omits.
+ * @throws NodeError if the query names one of their schemas, because an empty result would look like an empty database
+ */
+async function omissions(
+  { unreadable }: FleetNames,
+  { text, parameters }: CatalogQuery,
+  node: Databases,
+): Promise<Warning[]> {
+  const mentioned = mentionedSchemas(text, parameters);
+  const named = unreadable.keys().find((name) => mentioned.some((value) => spells(value, name)));
+  if (named !== undefined) await node.describeDatabase(named);
+  const indirect = indirectSchemas(text, parameters);
+  const omitted = [...unreadable].filter(([name]) =>
+    indirect?.some((value) => resembles(value, name)) ?? true
+  );
+  return [...new Set(omitted.map(([, cluster]) => cluster))].sort().map((cluster) => ({
+    code: 1105,
+    message: `The result omits the tables in cluster ${cluster}, which lacks your user; ` +
+      "have an administrator run CREATE USER and GRANT again",
+  }));
 }
 
 /** The names whose owners one query has asked. */

@@ -86,7 +86,7 @@ export class SchemaBrowser {
     show: ReturnType<typeof shown>,
     parameters: readonly SqlParameter[],
     client: string,
-    { databases, readsMax }: Catalog,
+    { databases, readsMax, unreadable }: Catalog,
   ): Promise<Query> {
     const current = ofTables ?? client;
     if (show !== undefined && isSystemSchema(show.database) && !databases.includes(show.database)) {
@@ -115,7 +115,8 @@ export class SchemaBrowser {
       );
     }
     const schemas = schemasOf(text, parameters, [...databases, ...SYSTEM_SCHEMAS]);
-    const named = schemas?.filter((name) => databases.includes(name));
+    const readable = databases.filter((name) => !unreadable?.has(name));
+    const named = schemas?.filter((name) => readable.includes(name));
     const only = onlyTableOf(text, parameters);
     // System tables are listed only on request, so a query without a condition returns the client's tables.
     const lists: SchemaFacts["lists"] = (schema, table) =>
@@ -126,7 +127,7 @@ export class SchemaBrowser {
     }
     const query = asMysqlReads(text);
     const readsAll = databases.length <= readsMax && (named === undefined || hasOpenBranch(text, parameters));
-    const from = readsAll ? databases : named ?? [];
+    const from = readsAll ? readable : named ?? [];
     const isAboutOthers = !namesTables && from.some((name) => name !== about);
     const tables = isAboutOthers ? databaseTablesIn(query) : [];
     const all = [...parameters];

@@ -99,7 +99,9 @@ Deno.test("a query reads all of a large fleet's schemas", async () => {
     ...Array.from({ length: 2 * LIMITS.mysqlSchemaDatabasesMax }, (_, at) => `n${at}`),
     "shop",
   ];
-  const a = sessions.connect(1, { fleet: { listDatabases: () => Promise.resolve(names) } as never });
+  const a = sessions.connect(1, {
+    fleet: { listDatabases: () => Promise.resolve({ names, unreadable: new Map() }) } as never,
+  });
   await a.expect(TABLES, "main|shop", 0);
   await a.expect("SELECT COUNT(*) FROM information_schema.SCHEMATA", String(names.length));
   sessions.faults.listDatabases = () => Promise.resolve(names.map((name) => ({ name }) as never));

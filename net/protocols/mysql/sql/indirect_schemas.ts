@@ -36,6 +36,13 @@ export function indirectSchemas(text: string, parameters: readonly SqlParameter[
   return values.map((value) => value.replaceAll("\\", ""));
 }
 
+/** Returns the strings with which any part of a query compares a schema, directly or not. */
+export function mentionedSchemas(text: string, parameters: readonly SqlParameter[]): string[] {
+  return comparedSchemas(withDirectComparisons(text), parameters).map(({ value }) =>
+    value.replaceAll("\\", "")
+  );
+}
+
 /** Whether a string is a database's name, or one of its tables' qualified names, in any letter case. */
 export function spells(value: string, database: string): boolean {
   return `${value}.`.toLowerCase().startsWith(`${database}.`.toLowerCase());

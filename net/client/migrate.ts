@@ -13,6 +13,7 @@ import {
   RESET_COUNTERS,
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
+import { warningOfStoredCall } from "../../core/sql/everyday/schema_calls.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
@@ -115,12 +116,15 @@ export async function runMigration(
   record?: MigrationStatement,
 ): Promise<void> {
   const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
+  const script = statements.map(toScriptStatement);
+  // Only a node's response to a batch has these warnings, and a migration may run in a stream or in `local()`.
+  const expected = script.flatMap(({ text }) => warningOfStoredCall(text) ?? []);
   const runner = new ScriptRunner(new ScriptConnection(db), rules, {
-    onCommit: ({ warnings = [] }) => warnings.forEach((warning) => warnOnce(`${db.name}: ${warning}`)),
+    onCommit: ({ warnings = [] }) =>
+      [...warnings, ...expected].forEach((warning) => warnOnce(`${db.name}: ${warning}`)),
   });
   runner.settings.startWithForeignKeys(foreignKeys === "unchecked" ? "off" : foreignKeys);
   runner.settings.timeoutMs = timeoutMs;
-  const script = statements.map(toScriptStatement);
   const call = { ...options, timeoutMs: LONGEST_MS };
   const recording = record === undefined ? undefined : script[statements.indexOf(record)];
   let current: ScriptStatement | undefined;

@@ -44,7 +44,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/server/": "core/ net/common/",
   "net/node/": "core/ net/common/ net/peer/ net/server/ net/protocols/",
   "net/client/":
-    "net/common/ core/sql/procedures/built_in/ core/sql/rebuilds/evidence/ type:core/sql/values.ts",
+    "net/common/ core/sql/everyday/schema_calls.ts core/sql/procedures/built_in/ core/sql/rebuilds/evidence/ type:core/sql/values.ts",
   "net/client/native/":
     "net/common/ core/sql/engine.ts core/sql/parameters.ts core/sql/everyday/ core/sql/vectors/ core/sql/wasm/vector_kernel.ts type:core/sql/",
   "net/tabular/": "net/common/ net/client/",

@@ -1,5 +1,6 @@
 /** Keeps the everyday functions out of schemas, so that other SQLite programs can use the file. */
 import { tokensOf, unquote } from "../../sql_text/sql_tokens.ts";
+import { schemaStatementOf } from "../../sql_text/temporary_names.ts";
 import { EVERYDAY_FUNCTIONS } from "./everyday_functions.ts";
 
 /** Selects the definitions that mention a function's name, for `rejectStoredCall`. */
@@ -15,11 +16,33 @@ export function withSchemaAdvice(message: string): string {
 
 /**
  * Returns the reason to reject an ALTER TABLE, because SQLite does not check the functions in its new column.
- * A default is accepted, as in CREATE TABLE, and fails when a row needs it.
+ * As in CREATE TABLE, a default causes only a warning.
  */
 export function rejectAlteration(sql: string): string | undefined {
   const name = storedCalls(sql).find((each) => EVERYDAY_FUNCTIONS.has(each));
   return name && withSchemaAdvice(`unsafe use of ${name}()`);
+}
+
+/**
+ * Returns a warning if a statement that has succeeded stored a call in a default, trigger or view. SQLite resolves
+ * those only when they are used, and allows the call only in a temporary object.
+ */
+export function warningOfStoredCall(sql: string): string | undefined {
+  const { verb = "drop", type, schema, name: object } = schemaStatementOf(sql) ?? {};
+  if (verb === "drop" || schema === "temp") return undefined;
+  let [before, previous] = ["", ""];
+  for (const { text, depth } of tokensOf(sql)) {
+    // The query of CREATE TABLE … AS is not stored.
+    if (type === "table" && verb === "create" && depth === 0 && /^as$/i.test(text)) return undefined;
+    const name = previous === "(" ? unquote(before).toLowerCase() : "";
+    const found = EVERYDAY_FUNCTIONS.get(name);
+    // In contrast, `uuid(16)` is a type, and `uuid (id)` is a table.
+    if (found !== undefined && (found.argumentCount === 0) === (text === ")")) {
+      const place = type === "table" ? `A default in table ${object}` : `The ${type} ${object}`;
+      return `${place} calls ${name}(), and will fail when it is used; a schema cannot call it, so ${found.alternative}`;
+    }
+    [before, previous] = [previous, text];
+  }
 }
 
 /**

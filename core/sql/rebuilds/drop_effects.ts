@@ -1,6 +1,3 @@
-import { withFields } from "../results/plain_fields.ts";
-import type { EncodedFields } from "../values.ts";
-
 /** A DROP TABLE whose foreign key actions, or the triggers that those fired, changed rows in other tables. */
 export interface DropEffect {
   readonly table: string;
@@ -9,13 +6,7 @@ export interface DropEffect {
   readonly keptBy?: string;
 }
 
-/** Adds the `warnings` field to a response in an API format. Other formats have no place for it. */
-export function withDropWarnings(fields: EncodedFields, effects: readonly DropEffect[]): EncodedFields {
-  if (effects.length === 0) return fields;
-  return withFields(fields, { warnings: effects.map(warningOf) });
-}
-
-function warningOf({ table, changedRows, keptBy }: DropEffect): string {
+export function warningOfDrop({ table, changedRows, keptBy }: DropEffect): string {
   if (keptBy !== undefined) {
     return `DROP TABLE ${table} kept the rows that refer to it, because it was replaced with the same rows from ` +
       `${keptBy}; to run their ON DELETE actions, DELETE the rows of ${table} before you drop it`;

@@ -20,7 +20,9 @@ import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts
 import { canRunInline } from "../policy/inline_program.ts";
 import { type CancelFlag, finishing, SqlSession } from "../sql_session.ts";
 import type { ClientState, EncodedFields, ResultFormat, RowShape, Statement } from "../values.ts";
-import { type DropEffect, withDropWarnings } from "../rebuilds/drop_effects.ts";
+import { warningOfStoredCall } from "../everyday/schema_calls.ts";
+import { withFields } from "../results/plain_fields.ts";
+import { type DropEffect, warningOfDrop } from "../rebuilds/drop_effects.ts";
 import { ExpiredEntries } from "./expired_entries.ts";
 import { hasForeignIndexes, reindexIfOutdated } from "./outdated_indexes.ts";
 import type { PageImage, SpilledPages } from "./wal_memory.ts";
@@ -518,7 +520,12 @@ export class WriterSession {
       const wrote = wal.commits > commits;
       if (wrote) this.#noteCommit();
       const { changeTotal, foreignKeys } = this.#statements;
-      const warned = withDropWarnings(fields, foreignKeys.rebuildState.effects);
+      const warnings = foreignKeys.rebuildState.effects.map(warningOfDrop);
+      for (const { sql } of job.statements) {
+        const warning = warningOfStoredCall(sql);
+        if (warning !== undefined) warnings.push(warning);
+      }
+      const warned = warnings.length === 0 ? fields : withFields(fields, { warnings });
       return { ok: true, fields: changeTotal.addTo(warned), replayed, wrote };
     } catch (error) {
       return { ok: false, error: toErrorRecord(error) };

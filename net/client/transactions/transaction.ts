@@ -1,5 +1,7 @@
 import { callText } from "../../../core/sql_text/call_statement.ts";
 import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { warningOfStoredCall } from "../../../core/sql/everyday/schema_calls.ts";
+import { warnOnce } from "../../common/warn_once.ts";
 import { reported, type ReportTarget } from "../call_reports.ts";
 import {
   isCertainlyRead,
@@ -220,6 +222,10 @@ export class Transaction {
           ? this.#stream.run(encoded, call)
           : this.#runWithoutForeignKeys(encoded, foreignKeys === "off", call)
       );
+      // The results of a transaction have no `warnings` field.
+      for (const warning of statements.flatMap(({ sql }) => warningOfStoredCall(sql) ?? [])) {
+        warnOnce(warning);
+      }
       return { results: results.map((result) => toStatementResult<Row>(result, options)) };
     });
   }

@@ -225,7 +225,10 @@ export interface WriteFacts {
    * `--engine wa-sqlite`, so the field is absent there.
    */
   readonly wouldChange?: readonly TableChanges[];
-  /** Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys. */
+  /**
+   * Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys, or if a new default,
+   * trigger or view calls a function that a schema cannot call.
+   */
   readonly warnings?: readonly string[];
 }
 

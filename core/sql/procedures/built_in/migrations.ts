@@ -1,4 +1,5 @@
 import { NodeError } from "../../../base/errors.ts";
+import { warningOfStoredCall } from "../../everyday/schema_calls.ts";
 import {
   type AppliedMigration,
   callsCounter,
@@ -46,6 +47,9 @@ export function applyMigrations(
       }
       if (warning !== undefined) tables.warn(`migration ${number}: ${warning}`);
       applyOne(list, number, text, statements, host);
+      for (const stored of statements.flatMap(({ sql }) => warningOfStoredCall(sql) ?? [])) {
+        tables.warn(`migration ${number}: ${stored}`);
+      }
       count += 1;
     } else if (!isSameMigration(known.sql, text)) {
       const message = `Cannot deploy ${module}: ${changedMigration(number, known, text)}`;

@@ -58,6 +58,7 @@ export function kubernetesManifest(
     "#   kubectl apply --filename walraft.yaml",
     ...(needsKeys ? [archiveKeysNote("archive.env"), ROLE_NOTE] : []),
     ...(options.node.archiveInstanceRole ? [HOP_LIMIT_NOTE] : []),
+    "# Before you apply a change or restart the pods, run walraft status --check: a rollout needs all of them healthy.",
     `# Clients connect to walraft-client:${ports.clients[0]?.port}.`,
     ...(options.node.fleet === undefined ? [] : [FLEET_NOTE]),
     ...(hasTls ? [CERTIFICATE_HOSTS] : []),
@@ -190,6 +191,8 @@ spec:
   serviceName: walraft
   replicas: 3
   # Start the pods together, because the first one cannot become ready without the others.
+  # With this policy, a rollout can stop a pod while another is down, and it ignores the disruption budget.
+  # Change the pod template only while walraft status --check succeeds, or set updateStrategy: { type: OnDelete }.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: walraft }

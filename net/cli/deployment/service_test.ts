@@ -140,6 +140,10 @@ const SAFE_PODS = [
   "http",
 ];
 
+Deno.test("service --kubernetes warns that a rollout needs a healthy cluster", async () => {
+  match((await print(SAFE_PODS)).unit, /^# Before you apply a change .* run walraft status --check/m);
+});
+
 Deno.test("service --kubernetes uses the image that its header builds", async () => {
   const cases = [
     [[], `walraft:${capturedContext().version}`, "IfNotPresent", "kind load docker-image"],

@@ -3,10 +3,13 @@
  * `walraft/embedded`. They share one file so that one bundle serves all three. Each loads only the modules
  * that it needs.
  */
+import { ignoreDebuggerSignal, revokeNativeCalls } from "./core/host/debugger_signal.ts";
+
 if (import.meta.main) {
   const [command, settings = ""] = Deno.args;
-  // A compiled binary has the same permissions in every command and child process.
-  if (Deno.build.standalone && command !== "mount") Deno.permissions.revokeSync({ name: "ffi" });
+  // The launchers and a compiled binary grant FFI to every command, but only `mount` keeps it.
+  ignoreDebuggerSignal();
+  if (command !== "mount") revokeNativeCalls();
   if (command === "executor") {
     const [{ runExecutor }, { SQL_ADDITIONS }] = await Promise.all([
       import("./core/host/executor/executor_program.ts"),

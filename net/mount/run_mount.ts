@@ -16,7 +16,7 @@ import { serveMount } from "./serve_mount.ts";
 import { requireProgram } from "./supervised_command.ts";
 import { readProcFile } from "./system/descriptor.ts";
 import { bootTimeMs } from "./system/libc.ts";
-import { disableDebuggerSignal } from "./system/signals.ts";
+import { catchUserSignal } from "./system/signals.ts";
 import { SpillFile } from "./system/spill_file.ts";
 import { UnreplicatedDatabases } from "./unreplicated_databases.ts";
 
@@ -36,7 +36,7 @@ interface PlannedFile extends ReplicatedFile {
 
 /** Runs a mount until it ends, and returns the exit code. */
 export async function runMount(options: MountOptions, context: MountContext): Promise<number> {
-  disableDebuggerSignal();
+  catchUserSignal();
   const directory = claimDirectory(options.directory);
   if (options.command[0] !== undefined) requireProgram(options.command[0]);
   // A standby must learn now that it cannot mount, and not during a takeover.

@@ -6,7 +6,7 @@ import { messageOf } from "../../core/base/thrown.ts";
 import { callerEnvironment } from "./caller_environment.ts";
 import { Descriptor } from "./system/descriptor.ts";
 import { cString, libc, Open, toRaw } from "./system/libc.ts";
-import { onSignal, type Signal } from "./system/signals.ts";
+import { discardUserSignal, onSignal, type Signal } from "./system/signals.ts";
 import { spawnInSession } from "./system/spawn.ts";
 
 const PR_SET_CHILD_SUBREAPER = 36;
@@ -48,6 +48,8 @@ export class SupervisedCommand {
     try {
       const watchdog = await spawnInSession(["/bin/sh", "-c", WATCHDOG], { environment: [], input });
       const options = { environment: callerEnvironment(), directory: directory && toRaw(directory) };
+      // A signal that a standby received would kill the starting command.
+      discardUserSignal();
       const pid = await spawnInSession(command.map(toRaw), options);
       const line = new TextEncoder().encode(`${pid}\n`);
       libc.write(lifeline.number, line, BigInt(line.length));

@@ -15,6 +15,7 @@ import {
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
+import { checkDebuggerSignal } from "./debugger_signal.ts";
 import { checkFirstStart } from "./first_start.ts";
 import { checkLaunchedMount, checkUserMount } from "./launched_mount.ts";
 import { toolDirectory } from "./tool_directory.ts";
@@ -141,6 +142,18 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
       async fn() {
         await checkLaunchedMount(executable.path, executable.env);
         if (Deno.uid() === 0) await checkUserMount(executable.path);
+      },
+    });
+    await test.step({
+      name: "SIGUSR1 affects no process of a node, with or without the help of env",
+      ignore: Deno.build.os !== "linux",
+      async fn() {
+        const { path, env } = executable;
+        await checkDebuggerSignal(path, env);
+        // The stub does not use env for such a path.
+        const XDG_CACHE_HOME = `${env.XDG_CACHE_HOME}=link`;
+        await Deno.symlink(env.XDG_CACHE_HOME!, XDG_CACHE_HOME);
+        await checkDebuggerSignal(path, { ...env, XDG_CACHE_HOME });
       },
     });
     await test.step({

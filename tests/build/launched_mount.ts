@@ -1,6 +1,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { MountProcess } from "../mount/mount_process.ts";
+import { masksSignal } from "./debugger_signal.ts";
 
 /** The launchers change the first three, and a shell would drop the last. */
 const OWN_VARIABLES = { NODE_OPTIONS: "--no-warnings", DENO_DIR: "/missing", size: "two words", "a.b": "é" };
@@ -10,14 +11,19 @@ const AS_USER =
   'chmod 777 "$0"; cp "$1" "$0/walraft"; shift; mount -t tmpfs tmpfs /mnt; mknod -m 666 /mnt/fuse c 10 229; ' +
   'mount --bind /mnt/fuse /dev/fuse; exec setpriv --reuid 65534 --regid 65534 --clear-groups "$0/walraft" "$@"';
 
-/** Checks that a launcher can mount, passes on the caller's environment, and takes the command along if killed. */
+/** Checks that a launcher can mount, passes on the caller's environment and SIGUSR1, and takes the command along if killed. */
 export async function checkLaunchedMount(program: string, env: Readonly<Record<string, string>>) {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
   const entries = Object.entries({ ...env, ...OWN_VARIABLES, PATH: `${env.PATH}:/usr/bin:/bin` }).map((
     entry,
   ) => entry.join("="));
   const launcher = ["env", "-i", ...entries, "WALRAFT_TOKEN=a-secret-of-some-length", program];
-  const args = ["--", "sh", "-c", "echo started $$; sleep 600"];
+  const args = [
+    "--",
+    "sh",
+    "-c",
+    'trap "echo got USR1" USR1; echo started $$; while :; do sleep 600 & wait; done',
+  ];
   await using mount = await MountProcess.start(cluster, "main", { launcher, args });
   const [, pid] = await mount.logged(/started (\d+)\n/);
   deepStrictEqual(
@@ -25,6 +31,9 @@ export async function checkLaunchedMount(program: string, env: Readonly<Record<s
     entries.sort(),
   );
   match(mount.log, /^walraft mount: Mounted/);
+  strictEqual(masksSignal(pid!, "SigBlk", "SigIgn"), false);
+  mount.signal("SIGUSR1");
+  await mount.logged(/got USR1/);
   await mount.stop("SIGKILL");
 }
 

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
+import { checkDebuggerSignal } from "./debugger_signal.ts";
 import { checkFirstStart } from "./first_start.ts";
 import { checkLaunchedMount } from "./launched_mount.ts";
 import { copyOfRepository, NewUser, run, until, versionOf } from "./new_user.ts";
@@ -55,6 +56,11 @@ Deno.test(
           project,
         );
       }
+    });
+    await test.step({
+      name: "SIGUSR1 affects no process of a node",
+      ignore: Deno.build.os !== "linux",
+      fn: () => checkDebuggerSignal(walraft, user.env),
     });
     await test.step("standard input and exit codes pass through", () => passThrough(user, walraft));
     await test.step({

@@ -15,7 +15,7 @@ const ENTRY = fileURLToPath(new URL("../../../main.ts", import.meta.url));
 /** The options that are fixed in the binary at build time. */
 export const RUNTIME_FLAGS: readonly string[] = [
   ...PERMISSIONS,
-  // `main.ts` revokes it for every command except `mount`.
+  // `main.ts` revokes it at startup for every command except `mount`.
   "--allow-ffi",
   V8_FLAGS,
   SHARED_PORT_FLAG,

@@ -23,7 +23,10 @@ const LAUNCH = path.join(PROGRAM, "launch.json");
  * Any other signal kills the launcher, and the program then detects that its parent has exited.
  */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
-const IS_MOUNT = process.argv[2] === "mount" && process.platform === "linux";
+const IS_LINUX = process.platform === "linux";
+const IS_MOUNT = process.argv[2] === "mount" && IS_LINUX;
+// Without a listener, SIGUSR1 would open Node's debugger.
+process.on("SIGUSR1", () => {});
 
 /**
  * Subdirectories of the cache directory. The npm subdirectory is used only if there is no writable home
@@ -47,7 +50,7 @@ function fail(text) {
 }
 
 function checkLibrary() {
-  if (process.platform !== "linux" || process.report === undefined) return;
+  if (!IS_LINUX || process.report === undefined) return;
   // Without `excludeNetwork`, `getReport` does reverse DNS lookups for open connections.
   Object.assign(process.report, { excludeNetwork: true });
   const { header } = /** @type {{ header: Record<string, unknown> }} */ (process.report.getReport());
@@ -233,20 +236,34 @@ function readLaunch() {
 }
 
 /**
- * Runs Deno as a child process, for Node versions before 22.15, which lack `execve`.
+ * Returns a prefix that starts Deno with SIGUSR1 blocked, if `env` supports that. The signal would otherwise end Deno,
+ * or open its debugger, before the program can ignore it.
  *
  * @param {string} deno
+ */
+function blockingPrefix(deno) {
+  const [env, option] = ["/usr/bin/env", "--block-signal=USR1"];
+  // env would read a path with "=" as a variable.
+  const works = IS_LINUX && !deno.includes("=") &&
+    spawnSync(env, [option, "--version"], { stdio: "ignore" }).status === 0;
+  return works ? [env, option] : [];
+}
+
+/**
+ * Runs Deno as a child process, for Node versions before 22.15, which lack `execve`.
+ *
+ * @param {string} file
  * @param {string[]} args
  * @param {Record<string, string | undefined>} env
  */
-function runAsChild(deno, args, env) {
-  const child = spawn(deno, args, {
+function runAsChild(file, args, env) {
+  const child = spawn(file, args, {
     stdio: "inherit",
     env: { ...env, WALRAFT_LAUNCHER_PID: String(process.pid) },
   });
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => child.kill(signal));
   if (IS_MOUNT) process.on("SIGUSR1", () => child.kill("SIGUSR1")).on("SIGTSTP", () => {});
-  child.on("error", (error) => fail(`Cannot start ${deno}: ${error.message}`));
+  child.on("error", (error) => fail(`Cannot start ${file}: ${error.message}`));
   child.on("exit", (code, signal) => {
     if (signal === null) process.exit(code ?? 1);
     process.removeAllListeners(signal);
@@ -264,7 +281,8 @@ if (!fs.existsSync(LAUNCH)) build(folder);
 const launch = readLaunch();
 const deno = keepDeno(launch.deno, folder);
 const program = path.join(PROGRAM, launch.program);
-const args = [...launch.args, program];
+// The program needs FFI to ignore SIGUSR1, and then revokes it unless it mounts.
+const args = [...launch.args, ...IS_LINUX ? ["--allow-ffi"] : [], program];
 const env = {
   ...process.env,
   WALRAFT_SELF_COMMAND: JSON.stringify([deno, ...args]),
@@ -277,14 +295,14 @@ const env = {
   ...IS_MOUNT &&
     { WALRAFT_CALLER_ENVIRONMENT: gzipSync(fs.readFileSync("/proc/self/environ")).toString("base64") },
 };
-if (IS_MOUNT) args.splice(-1, 0, "--allow-ffi");
 args.push(...process.argv.slice(2));
+const [file = deno, ...leading] = [...blockingPrefix(deno), deno];
 // A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
 if (process.argv[2] === "serve" || IS_MOUNT) {
   const flags = ["--no-config", "--no-lock", "--no-remote", "--no-npm"];
-  spawnSync(deno, ["cache", ...flags, program], { env, stdio: "ignore" });
+  spawnSync(file, [...leading, "cache", ...flags, program], { env, stdio: "ignore" });
 }
 const execve =
   /** @type {{ execve?: (file: string, args: string[], env: object) => never }} */ (process).execve;
-if (execve === undefined) runAsChild(deno, args, env);
-else execve(deno, [deno, ...args], env);
+if (execve === undefined) runAsChild(file, [...leading, ...args], env);
+else execve(file, [file, ...leading, ...args], env);

@@ -125,6 +125,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
         "--no-lock",
         "--no-remote",
         "--no-npm",
+        ...Deno.build.os === "linux" ? ["--allow-ffi"] : [],
       ].map((each) => `argument=${each}`),
       `argument=${home}/walraft.js`,
       ...["serve", "--data", "a b", "$HOME"].map((each) => `argument=${each}`),

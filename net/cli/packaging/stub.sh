@@ -2,6 +2,7 @@
 # walraft: this script is followed by a compressed archive of the Deno runtime, the program and its assets.
 # The first run unpacks it; later runs reuse the files. The calls of `require` list the programs that it needs.
 set -u
+trap '' USR1
 target=@TARGET@
 hash=@HASH@
 size="@SIZE@"
@@ -103,15 +104,20 @@ start() {
   if [ "${1-}" = serve ] || [ "${1-}" = mount ]; then
     "$home/deno" cache --no-config --no-lock --no-remote --no-npm "$home/$program" </dev/null >/dev/null 2>&1
   fi
-  ffi=
+  ffi= block=
+  case $target in linux-*)
+    # SIGUSR1 would open Deno's debugger. The program ignores it through FFI, and GNU env blocks it until then.
+    ffi=--allow-ffi block="/usr/bin/env --block-signal=USR1"
+    # env would read a path with "=" as a variable.
+    case $home in *=*) block= ;; *) $block --version >/dev/null 2>&1 || block= ;; esac
+  esac
   if [ "${1-}" = mount ] && [ -r /proc/$$/environ ]; then
-    ffi=--allow-ffi
     # The mount's command gets the environment as it was before this script changed it.
     require cat gzip base64
     WALRAFT_CALLER_ENVIRONMENT=$(cat /proc/$$/environ | gzip | base64) || fail "Cannot save the environment for the command"
     export WALRAFT_CALLER_ENVIRONMENT
   fi
-  exec "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm $ffi "$home/$program" "$@"
+  exec $block "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm $ffi "$home/$program" "$@"
 }
 
 verified=

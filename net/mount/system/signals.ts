@@ -1,28 +1,40 @@
 import { constants } from "node:os";
+import { ignoreDebuggerSignal } from "../../../core/host/debugger_signal.ts";
 import { libc } from "./libc.ts";
 
 export type Signal = Deno.Signal & keyof typeof constants.signals;
 
 const SIG_IGN = 1n;
+const SIG_UNBLOCK = 1;
 /** The longest delay of SIGUSR1. */
 const POLL_MS = 250;
 
 /**
- * Deno opens its debugger's port on SIGUSR1, even if the program listens for that signal, and has no option against
- * it. This function replaces Deno's handler with `alarm`, which is safe in a handler and leaves a trace that
- * `onSignal` polls for.
+ * Receives SIGUSR1 without Deno's handler, which would open the debugger. The handler is `alarm`, which is safe there
+ * and leaves a trace that `onSignal` polls for.
  */
-export function disableDebuggerSignal(): void {
-  // Deno installs its handler only once, so it must do that first.
-  Deno.addSignalListener("SIGUSR1", () => {});
+export function catchUserSignal(): void {
+  ignoreDebuggerSignal();
   Deno.addSignalListener("SIGALRM", () => {});
   libc.signal(constants.signals.SIGUSR1, libc.alarmAddress);
+  libc.sigprocmask(SIG_UNBLOCK, signalSet("SIGUSR1"), null);
+}
+
+/** Discards a SIGUSR1 that arrived before this call. */
+export function discardUserSignal(): void {
+  libc.alarm(0);
+}
+
+/** Returns a `sigset_t`. */
+export function signalSet(signal: Signal): BigUint64Array<ArrayBuffer> {
+  const set = new BigUint64Array(16);
+  set[0] = 1n << BigInt(constants.signals[signal] - 1);
+  return set;
 }
 
 /** Handles a signal, unless the caller ignores it, as `nohup` does. */
 export function onSignal(signal: Signal, listener: () => void): void {
   if (signal === "SIGUSR1") {
-    libc.alarm(0);
     return Deno.unrefTimer(setInterval(() => {
       if (libc.alarm(0) > 0) listener();
     }, POLL_MS));

@@ -1,10 +1,10 @@
 import { Buffer } from "node:buffer";
-import { constants } from "node:os";
 import type { Descriptor } from "./descriptor.ts";
 import { addressOf, cString, libc, type RawText, SystemError } from "./libc.ts";
+import { signalSet } from "./signals.ts";
 
 const Spawn = { SETSIGDEF: 0x04, SETSIGMASK: 0x08, SETSID: 0x80 } as const;
-/** More than glibc needs for its attributes, its file actions or a signal set. */
+/** More than glibc needs for its attributes or its file actions. */
 const STRUCT_BYTES = 512;
 const POINTER_BYTES = 8;
 
@@ -24,9 +24,7 @@ export async function spawnInSession(command: readonly RawText[], options: Spawn
   libc.posix_spawnattr_init(attributes);
   libc.posix_spawnattr_setflags(attributes, Spawn.SETSIGDEF | Spawn.SETSIGMASK | Spawn.SETSID);
   // Deno ignores SIGPIPE, and the program would inherit that.
-  const signals = new Uint32Array(new ArrayBuffer(STRUCT_BYTES));
-  signals[0] = 1 << constants.signals.SIGPIPE - 1;
-  libc.posix_spawnattr_setsigdefault(attributes, signals);
+  libc.posix_spawnattr_setsigdefault(attributes, signalSet("SIGPIPE"));
 
   const actions = new Uint8Array(STRUCT_BYTES);
   libc.posix_spawn_file_actions_init(actions);

@@ -34,13 +34,23 @@ export class LocalImport {
     return `${this.#path}.before-walraft`;
   }
 
-  /** Checks the file and recovers it. Call this before acquiring the lease, which marks the cluster's database. */
-  prepare(clusterHasData: boolean): void {
+  /** Throws if the import cannot start now. It reads no page, so a standby can repeat it. */
+  check(clusterHasData: boolean): void {
     try {
       if (clusterHasData && !existsSync(this.#startedPath)) throw this.#twoCopies();
       if (statusOf(this.keptPath) !== undefined) {
         throw new Error(`${this.keptPath} already exists; move it away`);
       }
+      openUnused(this.#path).close();
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  /** Checks the file and recovers it. Call this before acquiring the lease, which marks the cluster's database. */
+  prepare(clusterHasData: boolean): void {
+    this.check(clusterHasData);
+    try {
       this.#recover();
     } catch (cause) {
       throw this.#failure(cause);
@@ -76,7 +86,6 @@ export class LocalImport {
 
   /** Lets SQLite roll back a hot journal, or copy the WAL into the file. */
   #recover(): void {
-    openUnused(this.#path).close();
     const database = new DatabaseSync(this.#path);
     try {
       database.exec(

@@ -1,9 +1,11 @@
 import { diskFailure } from "./disk_failure.ts";
+import { identityOf } from "./files/local_inode.ts";
 import { detachStopped } from "./fuse/mount_point.ts";
 import { Descriptor } from "./system/descriptor.ts";
-import { Errno, errno, hasErrno, libc, Open, toRaw } from "./system/libc.ts";
+import { checked, cString, Errno, errno, hasErrno, libc, Open, toRaw } from "./system/libc.ts";
 
 const LOCK_EXCLUSIVE_NOW = 2 | 4;
+const W_OK = 2;
 
 /** The local directory that the mount covers. */
 export interface MountDirectory {
@@ -14,22 +16,54 @@ export interface MountDirectory {
 
 /** Creates the directory if necessary, removes a dead mount from it, and locks it until this process exits. */
 export function claimDirectory(given: string): MountDirectory {
-  const path = explained(given, () => realPath(given));
-  detachStopped(path);
-  const descriptor = explained(given, () => Descriptor.open(toRaw(path), Open.RDONLY | Open.DIRECTORY));
-  if (libc.flock(descriptor.number, LOCK_EXCLUSIVE_NOW) < 0 && errno() === Errno.AGAIN) {
-    throw new Error(`Cannot mount ${path}: another walraft mount is using it; stop that one first`);
-  }
-  return { path, descriptor };
+  explained(given, () => createIfMissing(given));
+  return lock(open(given));
 }
 
-/** Unlike `realpath`, this also works for a dead mount. */
-function realPath(given: string): string {
+/** Returns `claimed` if the path still names it, and otherwise claims the new directory instead. It must exist. */
+export function reclaimDirectory(given: string, claimed: MountDirectory): MountDirectory {
+  const found = open(given);
+  if (identityOf(found.descriptor.status()) === identityOf(claimed.descriptor.status())) {
+    found.descriptor.close();
+    return found.path === claimed.path ? claimed : { ...claimed, path: found.path };
+  }
+  lock(found);
+  claimed.descriptor.close();
+  return found;
+}
+
+export function requireWritable({ path }: MountDirectory): void {
+  explained(path, () => checked(libc.access(cString(toRaw(path)), W_OK)));
+}
+
+function open(given: string): MountDirectory {
+  const path = explained(given, () => realPath(given));
+  detachStopped(path);
+  return {
+    path,
+    descriptor: explained(given, () => Descriptor.open(toRaw(path), Open.RDONLY | Open.DIRECTORY)),
+  };
+}
+
+function lock(directory: MountDirectory): MountDirectory {
+  const { path, descriptor } = directory;
+  if (libc.flock(descriptor.number, LOCK_EXCLUSIVE_NOW) < 0 && errno() === Errno.AGAIN) {
+    descriptor.close();
+    throw new Error(`Cannot mount ${path}: another walraft mount is using it; stop that one first`);
+  }
+  return directory;
+}
+
+function createIfMissing(given: string): void {
   try {
     Descriptor.open(toRaw(given), Open.PATH).close();
   } catch (error) {
     if (hasErrno(error, Errno.NOENT)) Deno.mkdirSync(given, { recursive: true });
   }
+}
+
+/** Unlike `realpath`, this also works for a dead mount. */
+function realPath(given: string): string {
   using directory = Descriptor.open(toRaw(given), Open.PATH);
   return directory.readLink(directory.path).toString();
 }

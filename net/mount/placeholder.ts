@@ -1,6 +1,5 @@
 import { existsSync, lstatSync, readdirSync, rmSync, type Stats } from "node:fs";
-import { dirname } from "node:path";
-import { SIDES } from "../../core/mount/mounted_database.ts";
+import { basename, dirname } from "node:path";
 import { diskFailure } from "./disk_failure.ts";
 import type { ReplicatedFile } from "./mount_options.ts";
 import { Descriptor } from "./system/descriptor.ts";
@@ -48,14 +47,27 @@ export class Placeholder {
       throw new Error(`Cannot mount ${this.path}: it is ${kind}, which the mount would hide; move it away`);
     }
     if (found?.isDirectory()) this.#requireSameDatabase();
-    for (const side of SIDES) {
-      const path = `${this.path}-${side}`;
-      if (side === "shm" || !statusOf(path)?.size) continue;
+    for (const path of this.#sidesWithData()) {
       throw new Error(
         `Cannot mount ${this.path}: ${path} belongs to a local database; move it next to that database`,
       );
     }
     return found?.isFile() ? found : undefined;
+  }
+
+  /**
+   * Renames a journal or WAL next to a recorded placeholder, which can only come from a copy of the owner's directory.
+   * If it stayed, SQLite would apply it to a backup that later replaces the placeholder.
+   */
+  setAsideStrays(report: (message: string) => void): void {
+    if (!this.hasRecord) return;
+    for (const path of this.#sidesWithData()) {
+      Deno.renameSync(path, `${path}.stray`);
+      report(
+        `Moved ${path} to ${path}.stray, because its database is in the cluster. ` +
+          `Delete it, and exclude ${basename(this.path)}* when you copy files here`,
+      );
+    }
   }
 
   create(): void {
@@ -100,6 +112,10 @@ export class Placeholder {
   openRecord(): Descriptor {
     using directory = this.open();
     return directory.child(this.#recordName, Open.PATH | Open.NOFOLLOW);
+  }
+
+  #sidesWithData(): string[] {
+    return ["journal", "wal"].map((side) => `${this.path}-${side}`).filter((path) => statusOf(path)?.size);
   }
 
   /** The kernel would follow a link, and bypass the replicated file. */

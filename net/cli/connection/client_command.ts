@@ -17,6 +17,7 @@ import {
 import type { OptionReader } from "../../options/option_reader.ts";
 import type { OptionSpec } from "../../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../../options/shared_options.ts";
+import type { TokenFile } from "../../common/token_file.ts";
 import { trustingFetch } from "../../common/trusting_fetch.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
@@ -26,6 +27,8 @@ import { databaseArgument, readUrls } from "./url_argument.ts";
 export interface ConnectionOptions {
   readonly urls: readonly string[];
   readonly token: string | undefined;
+  /** The file that `token` was read from. */
+  readonly tokenFile?: TokenFile;
   /** The PEM certificate of the nodes' CA. If undefined, only public CAs are trusted. */
   readonly authority?: string | undefined;
   readonly timeoutMs: number;
@@ -93,8 +96,8 @@ export function clientCommand<
     options: [...definition.options, ...databaseOption(definition), ...connection, CONFIG],
     read: (reader) => {
       const { url, timeoutMs } = reader.valuesOf(connection);
-      const [urls, token, authority] = [readUrls(url), reader.tokens().token, readCaCertificate(reader)];
-      return { ...readGiven(definition, reader), urls, token, authority, timeoutMs };
+      const [urls, tokens, authority] = [readUrls(url), reader.tokens(), readCaCertificate(reader)];
+      return { ...readGiven(definition, reader), urls, ...tokens, authority, timeoutMs };
     },
     run: (options, context) => {
       // With a default of ten minutes, a mistyped host name would take that long to report.
@@ -126,7 +129,7 @@ type Tries = Pick<ClientOptions, "fetch" | "attemptsMax" | "discover">;
 
 /** Creates a client that prints a notice to `output` if no node responds promptly. */
 export function openClient(
-  { urls, token, authority, timeoutMs }: ConnectionOptions,
+  { urls, token, authority, timeoutMs }: Omit<ConnectionOptions, "token"> & { token: ClientOptions["token"] },
   output: Pick<Output, "stderr">,
   { fetch = outgoingFetch, ...tries }: Tries = {},
 ): Client {

@@ -14,7 +14,7 @@ interface MountConnectionOptions extends Credentials {
  * fleet's other cluster has the databases, `acquireMount` fails with `database_moved`, and its retry goes there.
  */
 export function connectMounts(options: MountConnectionOptions): Mounts & { close(): void } {
-  if (options.token !== undefined && !/^[!-~]+$/.test(options.token)) {
+  if (typeof options.token === "string" && !/^[!-~]+$/.test(options.token)) {
     throw new NodeError(
       "unauthorized",
       "Cannot use the token: it must consist of printable ASCII characters without spaces",

@@ -1,4 +1,4 @@
-import { ERROR_CODES, NodeError } from "../../../core/base/errors.ts";
+import { ERROR_CODES, type ErrorCode, NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { ErrorBody } from "../../common/error_body.ts";
@@ -12,9 +12,10 @@ import {
   type MountMethod,
 } from "../../common/mount_messages.ts";
 import { HttpLink, type LinkResponse } from "./http_link.ts";
+import type { RenewedToken } from "./renewed_token.ts";
 
 export interface Credentials {
-  readonly token?: string | undefined;
+  readonly token?: string | RenewedToken | undefined;
   /** CA certificates to trust in addition to the public ones, as PEM text. */
   readonly authority?: string | undefined;
 }
@@ -28,10 +29,13 @@ export interface Outcome {
 
 /** Nodes and proxies close idle connections, and a call on a closed connection would fail. */
 const IDLE_MS_MAX = 4_000;
+/** A node returns these errors before it acts on a call. */
+const TOKEN_ERRORS: ReadonlySet<ErrorCode> = new Set(["unauthorized", "forbidden"]);
 
 /** The connections to one URL. Each call in progress has its own, so a renewal never waits behind pages. */
 export class RemoteNode {
   readonly url: URL;
+  readonly #token: Credentials["token"];
   readonly #authority: string | undefined;
   readonly #path: string;
   readonly #headers: string;
@@ -41,20 +45,42 @@ export class RemoteNode {
 
   constructor(url: URL, { token, authority }: Credentials) {
     this.url = url;
+    this.#token = token;
     this.#authority = authority;
     this.#path = url.pathname.replace(/\/$/, "") + MOUNT_PATH;
-    const authorization = token === undefined ? "" : `authorization: Bearer ${token}\r\n`;
-    this.#headers = `host: ${url.host}\r\ncontent-type: ${MOUNT_TYPE}\r\n${authorization}`;
+    this.#headers = `host: ${url.host}\r\ncontent-type: ${MOUNT_TYPE}\r\n`;
   }
 
-  /** Never rejects. */
+  /** Never rejects. If the token is rejected and its file has a new one, the call is sent once more. */
   async call(
     method: MountMethod,
     body: readonly Uint8Array[],
     clusterId: string | undefined,
     timeoutMs: Milliseconds,
   ): Promise<Outcome> {
+    const token = this.#token;
     const headers = this.#headers + (clusterId === undefined ? "" : `${CLUSTER_HEADER}: ${clusterId}\r\n`);
+    const send = (bearer: string | undefined): Promise<Outcome> =>
+      this.#send(
+        method,
+        headers + (bearer === undefined ? "" : `authorization: Bearer ${bearer}\r\n`),
+        body,
+        timeoutMs,
+      );
+    if (typeof token !== "object") return await send(token);
+    const sent = token.current;
+    const outcome = await send(sent);
+    if (!(outcome.result instanceof NodeError) || !TOKEN_ERRORS.has(outcome.result.code)) return outcome;
+    await token.renew();
+    return token.current === sent ? outcome : await send(token.current);
+  }
+
+  async #send(
+    method: MountMethod,
+    headers: string,
+    body: readonly Uint8Array[],
+    timeoutMs: Milliseconds,
+  ): Promise<Outcome> {
     this.#closeIdle(performance.now() - IDLE_MS_MAX);
     const link = this.#idle.pop() ?? new HttpLink(this.url, this.#authority);
     this.#busy.add(link);

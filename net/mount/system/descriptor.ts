@@ -1,5 +1,16 @@
 import { Buffer } from "node:buffer";
-import { At, checked, cString, Errno, libc, Open, type RawText, Syscall, SystemError } from "./libc.ts";
+import {
+  At,
+  checked,
+  cString,
+  Errno,
+  libc,
+  Open,
+  type RawText,
+  Syscall,
+  SystemError,
+  toRaw,
+} from "./libc.ts";
 
 export const Mode = { TYPE: 0o170000, DIRECTORY: 0o40000, FILE: 0o100000, SETGID: 0o2000 } as const;
 
@@ -156,6 +167,16 @@ export class Descriptor implements Disposable {
   [Symbol.dispose](): void {
     this.close();
   }
+}
+
+/** Reads the start of a text file that may be inside the mount. Deno would resolve its path on this thread. */
+export async function readFileLater(path: string, bytesMax: number): Promise<string> {
+  const number = await libc.openLater(cString(toRaw(path)), Open.RDONLY | Open.NONBLOCK | Open.CLOEXEC);
+  const bytes = Buffer.alloc(bytesMax);
+  const count = number < 0 ? number : await libc.readLater(number, bytes, BigInt(bytesMax));
+  if (number >= 0) await libc.closeLater(number);
+  if (count < 0) throw new Error("it is missing or unreadable; check its permissions");
+  return bytes.toString("utf8", 0, count);
 }
 
 /** Reads a file in /proc, which Deno allows only with all permissions. */

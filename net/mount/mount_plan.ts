@@ -1,0 +1,181 @@
+import type { Stats } from "node:fs";
+import type { Milliseconds } from "../../core/base/ids.ts";
+import { messageOf } from "../../core/base/thrown.ts";
+import { attach, detachStopped } from "./fuse/mount_point.ts";
+import { LocalImport, removeEmptyFile } from "./local_import.ts";
+import { claimDirectory, type MountDirectory, reclaimDirectory, requireWritable } from "./mount_directory.ts";
+import type { MountContext, MountOptions, ReplicatedFile } from "./mount_options.ts";
+import { localDatabaseError, Placeholder } from "./placeholder.ts";
+import { requireProgram } from "./supervised_command.ts";
+
+/** The log drops a message that is repeated within a second, so quicker checks could hide a change. */
+const CHECK_EVERY_MS = 1_000;
+
+export interface PlannedFile extends ReplicatedFile {
+  readonly placeholder: Placeholder;
+  readonly pendingImport: LocalImport | undefined;
+  /** Set if `--import` found nothing here, although another machine has created the database. */
+  expectsData: boolean;
+}
+
+/** The local directory and what a mount will do with its files. A standby may wait for months, while both change. */
+export class MountPlan {
+  readonly #options: MountOptions;
+  readonly #context: MountContext;
+  readonly #workingDirectory = Deno.cwd();
+  /** The databases that a placeholder has recorded, even in a directory that was replaced since. */
+  readonly #recorded = new Set<string>();
+  #directory: MountDirectory;
+  #files: readonly PlannedFile[] = [];
+  #plannedFor: MountDirectory | undefined;
+  #isProtected = false;
+  #checkedMs: Milliseconds = -Infinity;
+  #problem: string | undefined;
+
+  /** Claims the directory. Call `refresh` next. */
+  constructor(options: MountOptions, context: MountContext) {
+    this.#options = options;
+    this.#context = context;
+    this.#directory = claimDirectory(options.directory);
+    // A standby must learn now that it cannot mount, and not during a takeover.
+    attach(this.#directory.path, options.allowsOthers).close();
+    detachStopped(this.#directory.path);
+  }
+
+  get directory(): MountDirectory {
+    return this.#directory;
+  }
+
+  get files(): readonly PlannedFile[] {
+    return this.#files;
+  }
+
+  /** Whether the file's database is known to have existed, so that it must not be created again. */
+  existed({ placeholder, database }: PlannedFile): boolean {
+    if (placeholder.hasRecord) this.#recorded.add(database);
+    return this.#recorded.has(database);
+  }
+
+  /** Follows the paths to the directories that they name now. Throws if a mount could not start there. */
+  async refresh(): Promise<void> {
+    const { directory, command } = this.#options;
+    reenter(this.#workingDirectory);
+    const current = reclaimDirectory(directory, this.#directory);
+    if (current !== this.#directory) {
+      this.#context.report(`The directory was replaced; now using ${current.path}`);
+    }
+    this.#directory = current;
+    if (command[0] !== undefined) requireProgram(command[0]);
+    if (this.#plannedFor !== current) return await this.#planFiles();
+    for (const { placeholder, pendingImport } of this.#files) {
+      if (pendingImport === undefined && this.#inspect(placeholder)) {
+        throw localDatabaseError(placeholder.path);
+      }
+    }
+  }
+
+  /** Keeps a standby ready, and reports each problem when it appears and when it is gone. */
+  async checkStandby(): Promise<void> {
+    if (performance.now() < this.#checkedMs + CHECK_EVERY_MS) return;
+    this.#checkedMs = performance.now();
+    let problem: string | undefined;
+    try {
+      await this.refresh();
+      requireWritable(this.#directory);
+      for (const { pendingImport, database } of this.#files) {
+        pendingImport?.check(await this.#hasData(database));
+      }
+      if (!this.#isProtected) await this.#protect();
+    } catch (error) {
+      problem = messageOf(error);
+    }
+    this.#isProtected = problem === undefined;
+    if (problem === this.#problem || this.#context.signal.aborted) return;
+    this.#problem = problem;
+    this.#context.report(
+      problem === undefined ? "Ready to take over again" : `Not ready to take over. ${problem}`,
+    );
+  }
+
+  async #planFiles(): Promise<void> {
+    const files: PlannedFile[] = [];
+    for (const file of this.#options.files) files.push(await this.#plan(file));
+    if (this.#options.imports) requireImportSource(files);
+    this.#files = files;
+    this.#plannedFor = this.#directory;
+    this.#isProtected = false;
+  }
+
+  async #plan(file: ReplicatedFile): Promise<PlannedFile> {
+    const { imports } = this.#options;
+    const placeholder = new Placeholder(this.#directory.path, file);
+    const local = this.#inspect(placeholder);
+    if (local === undefined) {
+      const expectsData = imports && !placeholder.hasRecord &&
+        await this.#context.pageCountOf(file.database) !== undefined;
+      return { ...file, placeholder, pendingImport: undefined, expectsData };
+    }
+    if (!imports) throw localDatabaseError(placeholder.path);
+    const pendingImport = new LocalImport(placeholder, local);
+    pendingImport.prepare(await this.#hasData(file.database));
+    return { ...file, placeholder, pendingImport, expectsData: false };
+  }
+
+  /** Clears the file's names of anything harmless, and returns the local database that has its name, if any. */
+  #inspect(placeholder: Placeholder): Stats | undefined {
+    placeholder.setAsideStrays(this.#context.report);
+    const local = placeholder.inspect();
+    if (local?.size !== 0) return local;
+    removeEmptyFile(placeholder.path);
+  }
+
+  /** Creates a standby's placeholders. Doing so at every check would make `rm -r` fail on the directory. */
+  async #protect(): Promise<void> {
+    const { imports } = this.#options;
+    for (const file of this.#files) {
+      const { placeholder } = file;
+      if (file.pendingImport !== undefined || placeholder.hasRecord) continue;
+      const pageCount = await this.#context.pageCountOf(file.database);
+      file.expectsData = imports && pageCount !== undefined;
+      if (pageCount === undefined || pageCount === 0 && imports) placeholder.create();
+      else placeholder.record();
+    }
+  }
+
+  async #hasData(database: string): Promise<boolean> {
+    return (await this.#context.pageCountOf(database) ?? 0) > 0;
+  }
+}
+
+/** The command would otherwise start in a directory that has since been replaced. */
+function reenter(workingDirectory: string): void {
+  try {
+    Deno.chdir(workingDirectory);
+  } catch {
+    // A directory that was only renamed is still usable.
+  }
+  try {
+    Deno.cwd();
+  } catch (cause) {
+    throw new Error(`Cannot use the working directory ${workingDirectory}: it was removed; create it again`, {
+      cause,
+    });
+  }
+}
+
+/** With `--import`, only a machine that has a file creates databases, so an early standby cannot create empty ones. */
+function requireImportSource(files: readonly PlannedFile[]): void {
+  if (files.some((file) => file.pendingImport !== undefined)) return;
+  const missing = files.find((file) => !file.placeholder.hasRecord && !file.expectsData);
+  if (missing !== undefined) throw nothingToImport(missing.placeholder, "does not exist");
+}
+
+export function nothingToImport(
+  { path, database }: Placeholder,
+  state: "is empty" | "does not exist",
+): Error {
+  return new Error(
+    `Cannot mount ${path}: there is no file to import, and ${database} ${state}. ` +
+      "Finish the import on the machine that has the file, or omit --import to start with an empty database",
+  );
+}

@@ -4,7 +4,7 @@ import { HEADER_BYTES, pageSizeOf } from "../../core/pages/database_header.ts";
 
 /** The scan is only for a warning, so a directory of uploads must not delay the start. */
 const ENTRIES_MAX = 1_000;
-/** The limit applies to each period, so that a daily backup cannot use up the warnings for good. */
+/** The limit applies to each period, so that a daily backup cannot permanently use up the warnings. */
 const WARNINGS_MAX = 10;
 const PERIOD_MS = 3_600_000;
 /** This bounds the memory. An evicted database can be reported again. */

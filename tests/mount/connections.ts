@@ -1,5 +1,6 @@
 /** Connections of two SQLite versions: the system's shell, which is usually older, and the one in Deno. */
 import { DatabaseSync } from "node:sqlite";
+import { within } from "../support/waits.ts";
 
 export interface Connection extends AsyncDisposable {
   /** Runs statements, which `; ` separates, until one fails. Returns their rows as the shell prints them. */
@@ -48,7 +49,7 @@ export class ShellConnection implements Connection {
     await this.#input.write(new TextEncoder().encode(input)).catch(() => {});
     let text = "";
     while (!text.endsWith(END)) {
-      const { value } = await this.#output.read();
+      const { value } = await within(this.#output.read(), `sqlite3 to run ${sql.slice(0, 100)}`);
       if (value === undefined) throw new Error(`sqlite3 exited: ${text}`);
       text += value;
     }
@@ -58,12 +59,15 @@ export class ShellConnection implements Connection {
 
   kill() {
     this.#child.kill("SIGKILL");
-    return this.#child.status;
+    return within(this.#child.status, "sqlite3 to die");
   }
 
   async [Symbol.asyncDispose]() {
-    await this.#input.close().catch(() => {});
-    await this.#child.status;
+    const closed = this.#input.close().catch(() => {});
+    await within(Promise.all([closed, this.#child.status]), "sqlite3 to exit").catch((error) => {
+      this.#child.kill("SIGKILL");
+      throw error;
+    });
     await this.#output.cancel();
   }
 }
@@ -77,7 +81,8 @@ export async function sqlite(path: string, sql: string) {
 /** Runs a shell script, and returns its output. */
 export async function script(directory: string, text: string) {
   const args = ["-ec", `exec 2>&1; cd "$0"; ${text}`, directory];
-  const { success, stdout } = await new Deno.Command("sh", { args, env: { LC_ALL: "C" } }).output();
+  const command = new Deno.Command("sh", { args, env: { LC_ALL: "C" } });
+  const { success, stdout } = await within(command.output(), `the script ${text.slice(0, 100)}`);
   const output = new TextDecoder().decode(stdout).trim();
   if (!success) throw new Error(output);
   return output;

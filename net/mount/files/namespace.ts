@@ -23,7 +23,7 @@ interface Parent {
   readonly replica: Replica;
 }
 
-/** The mount's names: those of the replicated databases, and the local disk's everywhere else. */
+/** The mount's names. Each one belongs to a replicated database, or passes through to the local disk. */
 export class Namespace {
   readonly #local: LocalTree;
   readonly #channel: Pick<Channel, "store">;

@@ -44,6 +44,7 @@ const FUNCTIONS = {
   renameat2: { parameters: ["i32", "buffer", "i32", "buffer", "u32"], result: "i32" },
   umask: { parameters: ["u32"], result: "u32" },
   syscall: { parameters: ["i32", "i32", "buffer", "u32", "u32"], result: "i32" },
+  numericSyscall: { name: "syscall", parameters: ["i32", "i32", "i32", "i32"], result: "i32" },
   mount: { parameters: ["buffer", "buffer", "buffer", "u64", "buffer"], result: "i32" },
   umount2: { parameters: ["buffer", "i32"], result: "i32" },
 
@@ -77,10 +78,15 @@ export const libc: Deno.DynamicLibrary<typeof FUNCTIONS>["symbols"] =
 const IS_ARM = Deno.build.arch === "aarch64";
 
 /** Older versions of glibc have no functions for these calls. */
-export const Syscall = { getdents64: IS_ARM ? 61 : 217, mknodat: IS_ARM ? 33 : 259 } as const;
+export const Syscall = {
+  getdents64: IS_ARM ? 61 : 217,
+  mknodat: IS_ARM ? 33 : 259,
+  tgkill: IS_ARM ? 131 : 234,
+} as const;
 
 export const Open = {
   RDONLY: 0,
+  WRONLY: 1,
   RDWR: 2,
   ACCMODE: 3,
   CREAT: 0o100,
@@ -103,6 +109,7 @@ export const At = {
 export const Errno = {
   PERM: 1,
   NOENT: 2,
+  SRCH: 3,
   INTR: 4,
   IO: 5,
   AGAIN: 11,

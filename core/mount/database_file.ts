@@ -32,6 +32,14 @@ export class DatabaseFile {
     return this.#size;
   }
 
+  get pageSize(): number {
+    return this.#remote.pageSize;
+  }
+
+  pageAt(offset: number): PageNumber {
+    return Math.floor(offset / this.pageSize) + 1;
+  }
+
   read(at: number, length: number): MaybePromise<Uint8Array> {
     return this.#fill(new Uint8Array(Math.max(0, Math.min(length, this.#size - at))), at, 0);
   }
@@ -40,7 +48,7 @@ export class DatabaseFile {
     const { pageSize } = this.#remote;
     const end = at + bytes.length;
     for (const edge of [at, end]) {
-      const fetched = edge % pageSize === 0 ? undefined : this.keep(this.#pageAt(edge));
+      const fetched = edge % pageSize === 0 ? undefined : this.keep(this.pageAt(edge));
       if (fetched === undefined) continue;
       const copy = bytes.slice();
       return fetched.then(() => this.write(at, copy));
@@ -56,11 +64,16 @@ export class DatabaseFile {
 
   /** Makes a page local, so that it keeps its content when the cluster's changes. */
   keep(page: PageNumber): Promise<void> | undefined {
-    if (this.#isLocal(page)) return undefined;
+    if (this.isLocal(page)) return undefined;
     const bytes = this.#remote.cached(page);
     if (bytes === undefined) return this.#remote.fetch(page).then(() => this.keep(page));
     this.#writeLocally((page - 1) * bytes.length, bytes);
     return undefined;
+  }
+
+  /** Between a shrinking commit and `settle`, the cluster has fewer pages than the base. */
+  isLocal(page: PageNumber): boolean {
+    return page > Math.min(this.#baseCount, this.#remote.pageCount) || this.#localPages.has(page);
   }
 
   hasLocalPage(page: PageNumber, bytes: Uint8Array): boolean {
@@ -78,13 +91,16 @@ export class DatabaseFile {
   }
 
   /**
-   * Makes the cluster's database equal to this file, which must be consistent.
+   * Makes the cluster's database equal to this file, which must be consistent. Returns whether it changed.
    * @param isUndone whether SQLite has rolled back a rejected commit. Sending the changed free pages could be
    * rejected too, and SQLite cannot read until the rollback succeeds.
    */
-  async commit(isUndone: boolean): Promise<void> {
+  async commit(isUndone: boolean): Promise<boolean> {
     // The first transaction of a new database was rolled back.
-    if (this.#size === 0) return this.settle();
+    if (this.#size === 0) {
+      this.settle();
+      return false;
+    }
     const header = await this.read(0, HEADER_BYTES);
     const pageSize = this.#requirePageSize(header);
     const pageCount = pageCountOf(header, Math.floor(this.#size / pageSize));
@@ -93,6 +109,7 @@ export class DatabaseFile {
     const hasChanged = isUndone ? pageNumbers[0] === 1 : pageNumbers.length > 0;
     if (hasChanged) await this.#remote.commit({ pageSize, pageCount, pageNumbers, read });
     this.settle();
+    return hasChanged;
   }
 
   #requirePageSize(header: Uint8Array): number {
@@ -131,15 +148,15 @@ export class DatabaseFile {
   #fill(result: Uint8Array, at: number, filled: number): MaybePromise<Uint8Array> {
     const { pageSize } = this.#remote;
     while (filled < result.length) {
-      const page = this.#pageAt(at + filled);
+      const page = this.pageAt(at + filled);
       const offset = (at + filled) % pageSize;
       const part = result.subarray(filled, filled + pageSize - offset);
-      if (this.#isLocal(page)) {
+      if (this.isLocal(page)) {
         this.#local?.readAt(part, at + filled);
       } else {
         const bytes = this.#remote.cached(page);
         if (bytes === undefined) {
-          const wanted = this.#pageAt(at + result.length - 1) - page + 1;
+          const wanted = this.pageAt(at + result.length - 1) - page + 1;
           return this.#remote.fetch(page, wanted).then(() => this.#fill(result, at, filled));
         }
         part.set(bytes.subarray(offset, offset + part.length));
@@ -156,16 +173,7 @@ export class DatabaseFile {
   #writeLocally(at: number, bytes: Uint8Array): void {
     this.#local ??= this.#disk.open();
     this.#local.writeAt(bytes, at);
-    const last = Math.min(this.#baseCount, this.#pageAt(at + bytes.length - 1));
-    for (let page = this.#pageAt(at); page <= last; page++) this.#localPages.add(page);
-  }
-
-  /** Between a shrinking commit and `settle`, the cluster has fewer pages than the base. */
-  #isLocal(page: PageNumber): boolean {
-    return page > Math.min(this.#baseCount, this.#remote.pageCount) || this.#localPages.has(page);
-  }
-
-  #pageAt(offset: number): PageNumber {
-    return Math.floor(offset / this.#remote.pageSize) + 1;
+    const last = Math.min(this.#baseCount, this.pageAt(at + bytes.length - 1));
+    for (let page = this.pageAt(at); page <= last; page++) this.#localPages.add(page);
   }
 }

@@ -6,16 +6,18 @@ import {
   lock,
   MountedPager,
   PAGE_BYTES,
+  PAGER,
 } from "../../tests/support/mounted_pager.ts";
-import { SHARED_LOCK } from "./mounted_database.ts";
+import { SHARED_LOCK } from "./database_locks.ts";
+import type { MountedFile } from "./side_file.ts";
 
 const PAGE = new Uint8Array(PAGE_BYTES);
 const after = (pager: MountedPager, sql: string) => inSqlite(pager.committed, (copy) => copy.exec(sql)).file;
 
 const COMMIT_POINTS = {
-  deleting: ({ database }: MountedPager) => database.remove("journal"),
-  truncating: (pager: MountedPager) => pager.side("journal").truncate(0),
-  zeroing: (pager: MountedPager) => pager.side("journal").write(0, new Uint8Array(28)),
+  deleting: ({ database }: MountedPager) => database.remove("journal", PAGER),
+  truncating: (pager: MountedPager) => pager.side("journal").truncate(0, PAGER),
+  zeroing: (pager: MountedPager) => pager.side("journal").write(0, new Uint8Array(28), PAGER),
 };
 
 for (const [name, commit] of Object.entries(COMMIT_POINTS)) {
@@ -24,16 +26,19 @@ for (const [name, commit] of Object.entries(COMMIT_POINTS)) {
     const pager = await cluster.connect("delete");
     const file = after(pager, "UPDATE t SET x = 1; VACUUM");
     await pager.begin(file);
-    await pager.database.write(9 * PAGE_BYTES, PAGE);
-    (pager.side("journal") as { closing?(): void }).closing!();
+    await pager.database.write(9 * PAGE_BYTES, PAGE, PAGER);
+    (pager.side("journal") as MountedFile).closing!(() => false, PAGER);
     cluster.fail("commit", "database_full");
     await rejects(async () => await commit(pager), { code: "database_full" });
     deepStrictEqual(await pager.side("journal").read(0, 100), new Uint8Array(JOURNAL_HEADER));
     await commit(pager);
     deepStrictEqual(cluster.file, file);
     strictEqual(cluster.disk.files.size, 1);
-    await pager.side("journal").write(512, JOURNAL_HEADER);
-    throws(() => pager.database.write(0, PAGE), /MEMORY and OFF have no commit point/);
+    await pager.side("journal").write(512, JOURNAL_HEADER, PAGER);
+    await rejects(
+      async () => await pager.database.write(0, PAGE, PAGER),
+      /MEMORY and OFF have no commit point/,
+    );
   });
 }
 
@@ -58,10 +63,10 @@ Deno.test("JournalFile: commits a change that leaves page 1 alone, and keeps the
   const pager = await cluster.connect("delete");
   await pager.begin(pager.committed);
   const bytes = new Uint8Array(PAGE_BYTES).fill(7);
-  const written = pager.database.write(5_000, bytes);
+  const written = pager.database.write(5_000, bytes, PAGER);
   bytes.fill(8);
   await written;
-  await pager.side("journal").truncate(0);
+  await pager.side("journal").truncate(0, PAGER);
   deepStrictEqual(cluster.file, pager.committed.fill(7, 5_000, 5_000 + PAGE_BYTES));
 });
 
@@ -71,18 +76,18 @@ Deno.test("JournalFile: nothing but SQLite's own commit point commits", async ()
   const { database } = pager;
   const journal = pager.side("journal");
   await pager.begin(after(pager, "PRAGMA page_size = 2048; VACUUM"));
-  await journal.truncate(100);
-  throws(() => journal.write(900, JOURNAL_HEADER.subarray(0, 8)), /several attached databases/);
-  throws(() => database.remove("journal"), /unfinished transaction/);
-  throws(() => database.truncate(0), /does not hold SQLite's lock/);
-  await rejects(async () => await journal.truncate(0), /page size cannot change from 1024 to 2048/);
-  await database.write(0, PAGE);
-  await rejects(async () => await journal.truncate(0), /no SQLite header/);
+  await journal.truncate(100, PAGER);
+  throws(() => journal.write(900, JOURNAL_HEADER.subarray(0, 8), PAGER), /several attached databases/);
+  throws(() => database.remove("journal", PAGER), /unfinished transaction/);
+  throws(() => database.truncate(0, PAGER), /does not hold SQLite's lock/);
+  await rejects(async () => await journal.truncate(0, PAGER), /page size cannot change from 1024 to 2048/);
+  await database.write(0, PAGE, PAGER);
+  await rejects(async () => await journal.truncate(0, PAGER), /no SQLite header/);
   lock(database, SHARED_LOCK, "read");
-  throws(() => journal.truncate(0), /unfinished transaction/);
-  throws(() => database.write(0, PAGE), /does not hold SQLite's lock/);
-  throws(() => database.truncate(PAGE_BYTES), /does not hold SQLite's lock/);
-  database.truncate(database.size);
+  throws(() => journal.truncate(0, PAGER), /unfinished transaction/);
+  throws(() => database.write(0, PAGE, PAGER), /does not hold SQLite's lock/);
+  throws(() => database.truncate(PAGE_BYTES, PAGER), /does not hold SQLite's lock/);
+  database.truncate(database.size, PAGER);
   deepStrictEqual(cluster.file, pager.committed);
 });
 
@@ -93,10 +98,10 @@ Deno.test("JournalFile: only the rollback of a rejected commit is discarded", as
     const journal = pager.side("journal");
     await pager.begin(after(pager, "DELETE FROM t"));
     cluster.fail("commit", "disk_full");
-    await rejects(async () => await journal.truncate(0));
-    if (isNewTransaction) await journal.write(512, PAGE);
-    await pager.database.write(0, pager.committed.subarray(0, PAGE_BYTES));
-    await journal.truncate(0);
+    await rejects(async () => await journal.truncate(0, PAGER));
+    if (isNewTransaction) await journal.write(512, PAGE, PAGER);
+    await pager.database.write(0, pager.committed.subarray(0, PAGE_BYTES), PAGER);
+    await journal.truncate(0, PAGER);
     strictEqual(cluster.version, isNewTransaction ? 2 : 1);
   }
 });

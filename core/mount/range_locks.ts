@@ -48,11 +48,15 @@ export class RangeLocks {
     return this.#locks.find(({ type, first, last }) => type === "write" && first <= offset && offset <= last);
   }
 
+  some(matches: (lock: RangeLock) => boolean): boolean {
+    return this.#locks.some(matches);
+  }
+
   remove(isRemoved: (lock: RangeLock) => boolean): void {
     this.#locks = this.#locks.filter((lock) => !isRemoved(lock));
   }
 }
 
-function overlaps(a: RangeLock, b: RangeLock): boolean {
+export function overlaps(a: RangeLock, b: RangeLock): boolean {
   return a.first <= b.last && b.first <= a.last;
 }

@@ -75,6 +75,7 @@ export class RemoteDatabase {
       const request = { owner, database: this.name, version: this.#state.version, first, count };
       const pages = await retrying(this.lease, (timeoutMs) => cluster.readMount(request, timeoutMs));
       assert(pages.length === count * this.pageSize, "The cluster returned a different number of pages");
+      assert(request.version === this.#state.version, "A fetched page does not belong to the newest version");
       for (let i = 0; i < count; i++) this.#cache.set(first + i, pages, i);
     });
   }
@@ -185,6 +186,7 @@ export class RemoteDatabase {
         ),
       );
     }
+    assert(state.fence !== this.#state.fence, "A failed commit could still take effect with its fence");
     this.#state = { ...this.#state, fence: state.fence };
     if (state.version === this.#state.version) return false;
     if (
@@ -201,6 +203,7 @@ export class RemoteDatabase {
   }
 
   #advance({ pageSize, pageCount, pageNumbers }: PageTransaction, version: number): void {
+    assert(version > this.#state.version, "A commit is acknowledged, but the cluster has no new version");
     if (pageSize !== this.pageSize) this.#cache = new PageCache(pageSize, this.#cacheBytes);
     for (const page of pageNumbers) this.#cache.delete(page);
     for (let page = pageCount + 1; page <= this.pageCount; page++) this.#cache.delete(page);

@@ -1,16 +1,34 @@
 import { Buffer } from "node:buffer";
+import { assert } from "../base/assert.ts";
 import { andThen, type MaybePromise } from "../base/async/maybe_promise.ts";
 import { sleep } from "../base/async/sleep.ts";
 import type { PageNumber } from "../base/ids.ts";
 import type { DiskFile } from "../base/ports.ts";
 import type { DatabaseFile } from "./database_file.ts";
+import { holds, type Origin } from "./origin.ts";
 import { PageSet } from "./page_set.ts";
+import type { RangeLock } from "./range_locks.ts";
+import type { RejectedPages } from "./rejected_pages.ts";
 import type { PageTransaction, RemoteDatabase } from "./remote_database.ts";
 import { NotPermitted, SideFile } from "./side_file.ts";
-import { FRAME_HEADER_BYTES, sealFrame, uint32At, WAL_HEADER_BYTES, WalHeader } from "./wal_format.ts";
+import {
+  FRAME_HEADER_BYTES,
+  FrameHeader,
+  sealFrame,
+  uint32At,
+  WAL_HEADER_BYTES,
+  WalHeader,
+} from "./wal_format.ts";
 
 /** Sealing yields after this many frames, so that a large WAL does not delay the lease's renewal. */
 const FRAMES_PER_TURN = 256;
+
+/** The connections that share a WAL. */
+export interface WalUsers {
+  /** The lock of the one that may write. A connection can also commit without locks. */
+  writer(): RangeLock | undefined;
+  noteCommit(frameCount: number): void;
+}
 
 /**
  * A write-ahead log. The commit point is the write that completes a commit frame. Later calls are too late:
@@ -22,7 +40,8 @@ const FRAMES_PER_TURN = 256;
 export class WalFile extends SideFile {
   readonly #remote: RemoteDatabase;
   readonly #database: DatabaseFile;
-  readonly #onCommit: () => void;
+  readonly #rejected: RejectedPages;
+  readonly #users: WalUsers;
   /** How many frames the cluster has, and how many of those are known to have valid checksums. */
   #committed = 0;
   #sealed = 0;
@@ -34,15 +53,27 @@ export class WalFile extends SideFile {
   #isCommitting = false;
   #isRemoved = false;
 
-  constructor(storage: DiskFile, remote: RemoteDatabase, database: DatabaseFile, onCommit: () => void) {
+  constructor(
+    storage: DiskFile,
+    remote: RemoteDatabase,
+    database: DatabaseFile,
+    rejected: RejectedPages,
+    users: WalUsers,
+  ) {
     super(storage);
     this.#remote = remote;
     this.#database = database;
-    this.#onCommit = onCommit;
+    this.#rejected = rejected;
+    this.#users = users;
   }
 
   get hasCommits(): boolean {
     return this.#committed > 0;
+  }
+
+  /** Whether a writer reads this page from the WAL instead of the database file. */
+  hides(page: PageNumber): boolean {
+    return this.#uncopied.has(page);
   }
 
   /** Call when a checkpoint has written to the database file. */
@@ -55,15 +86,16 @@ export class WalFile extends SideFile {
     }
   }
 
-  /** Recovery starts by reading the header, and must then find every frame that the cluster has. */
+  /** Recovery starts by reading the header, and must then find exactly the frames that the cluster has. */
   override read(at: number, length: number): MaybePromise<Uint8Array> {
-    return andThen(at === 0 ? this.#seal() : undefined, () => this.stored(at, length));
+    return andThen(at === 0 ? this.#seal() : undefined, () => this.#withoutLaterCommits(at, length));
   }
 
-  override write(at: number, bytes: Uint8Array): MaybePromise<void> {
+  override write(at: number, bytes: Uint8Array, origin: Origin): MaybePromise<void> {
+    this.#admit(origin);
     if (this.#isRemoved) throw new NotPermitted("it was deleted while in use; reopen the database");
     if (at < WAL_HEADER_BYTES) return this.#writeHeader(at, bytes);
-    const frame = Math.floor((at - WAL_HEADER_BYTES) / this.#frameBytes);
+    const frame = this.#frameAt(at);
     const end = at + bytes.length;
     if (end > this.#startOf(frame + 1) || frame > this.#committed + this.#pending.length) throw notSqlite();
     if (frame < this.#committed) {
@@ -72,17 +104,19 @@ export class WalFile extends SideFile {
       throw this.#diverged();
     }
     this.storage.writeAt(bytes, at);
-    if (end === this.#startOf(frame + 1)) return this.#complete(frame);
+    if (end === this.#startOf(frame + 1)) return this.#complete(frame, origin);
   }
 
-  override truncate(size: number): void {
+  override truncate(size: number, origin: Origin): void {
+    this.#admit(origin);
     if (size < this.#startOf(this.#committed)) this.#restart();
     this.storage.truncate(size);
     // A transaction whose frames were cut off must not commit.
     if (size < this.#startOf(this.#committed + this.#pending.length)) this.#pending = [];
   }
 
-  removing(): void {
+  removing(origin: Origin): void {
+    this.#admit(origin);
     this.#restart();
     this.#isRemoved = true;
   }
@@ -91,8 +125,34 @@ export class WalFile extends SideFile {
     return FRAME_HEADER_BYTES + this.#remote.pageSize;
   }
 
+  #frameAt(offset: number): number {
+    return Math.floor((offset - WAL_HEADER_BYTES) / this.#frameBytes);
+  }
+
   #startOf(frame: number): number {
     return WAL_HEADER_BYTES + frame * this.#frameBytes;
+  }
+
+  #admit(origin: Origin): void {
+    const writer = this.#users.writer();
+    if (writer !== undefined && !holds(origin, writer)) {
+      throw new NotPermitted(
+        "another process holds SQLite's write lock; change the database only with SQLite",
+      );
+    }
+  }
+
+  /**
+   * Clears the commit mark of every frame that the cluster lacks. Such a frame can be valid before its page is
+   * written, because a restarted WAL keeps its old bytes.
+   */
+  #withoutLaterCommits(at: number, length: number): Uint8Array {
+    const bytes = this.stored(at, length);
+    const first = Math.max(this.#committed, this.#frameAt(at));
+    for (let start = this.#startOf(first) - at; start < bytes.length; start += this.#frameBytes) {
+      bytes.fill(0, Math.max(0, start + FrameHeader.pageCount), Math.max(0, start + FrameHeader.salt));
+    }
+    return bytes;
   }
 
   #writeHeader(at: number, bytes: Uint8Array): void {
@@ -116,29 +176,35 @@ export class WalFile extends SideFile {
     this.#pending = [];
   }
 
-  #complete(frame: number): MaybePromise<void> {
-    const header = this.stored(this.#startOf(frame), 8);
-    const page = uint32At(header, 0);
-    const pageCount = uint32At(header, 4);
+  #complete(frame: number, origin: Origin): MaybePromise<void> {
+    const header = this.stored(this.#startOf(frame), FrameHeader.salt);
+    const page = uint32At(header, FrameHeader.page);
+    const pageCount = uint32At(header, FrameHeader.pageCount);
     if (page === 0) throw notSqlite();
     this.#pending[frame - this.#committed] = page;
     // A reader with an older snapshot still reads this page from the database file.
-    return pageCount === 0 ? this.#database.keep(page) : this.#commit(frame, page, pageCount);
+    return pageCount === 0 ? this.#database.keep(page) : this.#commit(frame, page, pageCount, origin);
   }
 
-  async #commit(last: number, lastPage: PageNumber, pageCount: number): Promise<void> {
+  async #commit(last: number, lastPage: PageNumber, pageCount: number, origin: Origin): Promise<void> {
+    assert(!this.#isCommitting, "Two system calls wait for the same transaction");
     const countBefore = this.#remote.pageCount;
     const transaction = this.#transaction(last, pageCount);
     this.#isCommitting = true;
     try {
+      this.#rejected.checkWalCommit(transaction.pageNumbers, origin.handle!);
       await this.#database.keep(lastPage);
       for (let page = pageCount + 1; page <= countBefore; page++) await this.#database.keep(page);
       if (!this.#isPadding(transaction, lastPage)) {
+        assert(
+          transaction.pageNumbers.every((page) => this.#database.isLocal(page)),
+          "A commit would change the database file before a checkpoint",
+        );
         await this.#remote.commit(transaction);
         this.#newest = transaction;
       }
     } catch (error) {
-      // Recovery must not find this commit frame.
+      // A later write to this frame's page must not commit it.
       this.storage.writeAt(new Uint8Array(FRAME_HEADER_BYTES), this.#startOf(last));
       throw error;
     } finally {
@@ -148,7 +214,8 @@ export class WalFile extends SideFile {
     for (let page = pageCount + 1; page <= countBefore; page++) this.#uncopied.delete(page);
     this.#committed = last + 1;
     this.#pending = [];
-    this.#onCommit();
+    this.#rejected.noteCommit(transaction.pageNumbers);
+    this.#users.noteCommit(this.#committed);
   }
 
   /** Selects the newest version of each page. Frames after `last` were rolled back. */

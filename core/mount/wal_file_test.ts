@@ -7,9 +7,10 @@ import {
   lock,
   type MountedPager,
   PAGE_BYTES,
+  PAGER,
   WAL_HEADER,
 } from "../../tests/support/mounted_pager.ts";
-import { SHARED_LOCK } from "./mounted_database.ts";
+import { SHARED_LOCK } from "./database_locks.ts";
 import type { MountedFile } from "./side_file.ts";
 
 const pageOf = (byte: number) => new Uint8Array(PAGE_BYTES).fill(byte);
@@ -17,7 +18,7 @@ const pageOf = (byte: number) => new Uint8Array(PAGE_BYTES).fill(byte);
 async function withEmptyWal() {
   const cluster = new MemoryMounts();
   const pager = await cluster.connect("wal");
-  await pager.side("wal").write(0, WAL_HEADER);
+  await pager.side("wal").write(0, WAL_HEADER, PAGER);
   return { cluster, pager, wal: pager.side("wal"), pageCount: cluster.file.length / PAGE_BYTES };
 }
 
@@ -40,15 +41,15 @@ Deno.test("WalFile: the database file keeps its content until a checkpoint, and 
     await pager.run(sql);
     deepStrictEqual(cluster.file, pager.committed);
     deepStrictEqual(await pager.database.read(0, 100_000), pager.written);
-    throws(() => wal.truncate(0), /no checkpoint has copied/);
-    throws(() => pager.database.remove("wal"), /no checkpoint has copied/);
+    throws(() => wal.truncate(0, PAGER), /no checkpoint has copied/);
+    throws(() => pager.database.remove("wal", PAGER), /no checkpoint has copied/);
     await pager.checkpoint();
-    await wal.truncate(0);
+    await wal.truncate(0, PAGER);
     strictEqual(cluster.disk.files.size, 2);
     deepStrictEqual(await pager.database.read(0, 100_000), pager.committed);
   }
-  await pager.database.remove("wal");
-  throws(() => wal.write(0, WAL_HEADER), /deleted while in use/);
+  await pager.database.remove("wal", PAGER);
+  throws(() => wal.write(0, WAL_HEADER, PAGER), /deleted while in use/);
 });
 
 Deno.test("WalFile: recovery finds exactly the committed frames, although none was written with a checksum", async () => {
@@ -65,11 +66,11 @@ Deno.test("WalFile: recovery finds exactly the committed frames, although none w
 Deno.test("WalFile: commits each page's newest frame, without rolled-back frames or padding", async () => {
   const { cluster, pager, wal, pageCount } = await withEmptyWal();
   for (const [frame, page] of [9, 5, 99, 6, 7].entries()) await pager.writeFrame(frame, page, 0, pageOf(1));
-  await wal.write(56, pageOf(2));
+  await wal.write(56, pageOf(2), PAGER);
   cluster.fail("commit", "database_full");
   await rejects(pager.writeFrame(3, 5, pageCount, pageOf(3)));
   deepStrictEqual(await wal.read(32 + 3 * FRAME_BYTES, 8), new Uint8Array(8));
-  cluster.hooks.commit = () => throws(() => wal.truncate(0), /no checkpoint has copied/);
+  cluster.hooks.commit = () => throws(() => wal.truncate(0, PAGER), /no checkpoint has copied/);
   await pager.writeFrame(3, 6, pageCount, pageOf(3));
   await pager.writeFrame(4, 6, pageCount, pageOf(3));
   strictEqual(cluster.version, 2);
@@ -88,21 +89,21 @@ Deno.test("WalFile: overwriting a committed transaction ends the mount", async (
   for (const [at, bytes] of [[0, WAL_HEADER], [56, pageOf(1)]] as const) {
     const { pager, wal } = await withEmptyWal();
     await pager.run("DELETE FROM t");
-    await wal.write(32, new Uint8Array(24));
+    await wal.write(32, new Uint8Array(24), PAGER);
     strictEqual(await recoveredCount(pager), 0);
-    throws(() => wal.write(at, bytes), /tried to overwrite/);
+    throws(() => wal.write(at, bytes, PAGER), /tried to overwrite/);
     throws(() => pager.database.remote.lease.check(), /tried to overwrite/);
   }
 });
 
 Deno.test("WalFile: rejects writes that it cannot follow, and a transaction whose frames were cut off", async () => {
   const { pager, wal, pageCount } = await withEmptyWal();
-  throws(() => wal.write(0, WAL_HEADER.subarray(0, 24)), /sequence of frames/);
-  throws(() => wal.write(0, new Uint8Array(32)), /sequence of frames/);
-  throws(() => wal.write(32, new Uint8Array(FRAME_BYTES + 1)), /sequence of frames/);
+  throws(() => wal.write(0, WAL_HEADER.subarray(0, 24), PAGER), /sequence of frames/);
+  throws(() => wal.write(0, new Uint8Array(32), PAGER), /sequence of frames/);
+  throws(() => wal.write(32, new Uint8Array(FRAME_BYTES + 1), PAGER), /sequence of frames/);
   await rejects(pager.writeFrame(0, 0, pageCount, pageOf(1)), /sequence of frames/);
   await pager.writeFrame(0, 5, 0, pageOf(1));
-  await wal.truncate(40);
+  await wal.truncate(40, PAGER);
   await rejects(pager.writeFrame(1, 6, pageCount, pageOf(1)), /sequence of frames/);
 });
 
@@ -113,41 +114,44 @@ Deno.test("MountedDatabase: next to a WAL, only a checkpoint may write", async (
   lock(database, SHARED_LOCK, "read");
   lock(pager.side("shm"), 121, "write");
   await pager.checkpoint();
-  throws(() => database.remove("shm"), /a connection is using it/);
-  await rejects(async () => await database.write(0, pageOf(1)), /before leaving WAL mode/);
-  await pager.side("journal").write(0, JOURNAL_HEADER);
-  throws(() => database.write(PAGE_BYTES, pageOf(1)), /before leaving WAL mode/);
+  throws(() => database.remove("shm", PAGER), /a connection is using it/);
+  await rejects(async () => await database.write(0, pageOf(1), PAGER), /before leaving WAL mode/);
+  await pager.side("journal").write(0, JOURNAL_HEADER, PAGER);
+  throws(() => database.write(PAGE_BYTES, pageOf(1), PAGER), /before leaving WAL mode/);
 });
 
 Deno.test("WalIndexFile: forces a recovery only if a writer dies after its commit point", async () => {
   const { pager } = await withEmptyWal();
   const stored: Uint8Array[] = [];
-  const index: MountedFile = pager.database.create("shm", (bytes) => void stored.push(bytes));
-  await index.write(0, pageOf(1));
-  await index.closing!(() => true);
+  const index: MountedFile = pager.database.create("shm", {
+    load: () => Promise.resolve(undefined),
+    store: (bytes) => void stored.push(bytes),
+  });
+  await index.write(0, pageOf(1), PAGER);
+  await index.closing!(() => true, PAGER);
   lock(index, 120, "write");
-  await index.closing!(() => true);
+  await index.closing!(() => true, PAGER);
   await pager.run("DELETE FROM t");
-  await index.closing!(() => false);
+  await index.closing!(() => false, PAGER);
   strictEqual(stored.length, 0);
-  await index.closing!(() => true);
+  await index.closing!(() => true, PAGER);
   deepStrictEqual([...stored, await index.read(0, 48)], [new Uint8Array(48), new Uint8Array(48)]);
 });
 
 Deno.test("WalFile: a checkpoint that misses the newest commit does not permit a restart", async () => {
   const { pager, wal, pageCount } = await withEmptyWal();
   for (const frame of [0, 1]) await pager.writeFrame(frame, 5, pageCount, pageOf(frame));
-  await pager.database.write(4 * PAGE_BYTES, pageOf(0));
-  throws(() => wal.truncate(0), /no checkpoint has copied/);
+  await pager.database.write(4 * PAGE_BYTES, pageOf(0), PAGER);
+  throws(() => wal.truncate(0, PAGER), /no checkpoint has copied/);
 });
 
 Deno.test("WalIndexFile: works on a full disk, and a truncation discards its content", async () => {
   const { cluster, pager } = await withEmptyWal();
   cluster.disk.failsWrite = () => true;
   const index = pager.side("shm");
-  await index.write(0, pageOf(1));
-  await index.truncate(3);
-  await index.write(4, Uint8Array.of(2));
+  await index.write(0, pageOf(1), PAGER);
+  await index.truncate(3, PAGER);
+  await index.write(4, Uint8Array.of(2), PAGER);
   deepStrictEqual(await index.read(0, 100), Uint8Array.of(1, 1, 1, 0, 2));
-  throws(() => index.truncate(2 ** 40), /would exceed/);
+  throws(() => index.truncate(2 ** 40, PAGER), /would exceed/);
 });

@@ -3,7 +3,7 @@
 export const WAL_HEADER_BYTES = 32;
 export const FRAME_HEADER_BYTES = 24;
 export const WalHeader = { magic: 0, pageSize: 8, salt: 16, checksum: 24 } as const;
-const FrameHeader = { salt: 8, checksum: 16 } as const;
+export const FrameHeader = { page: 0, pageCount: 4, salt: 8, checksum: 16 } as const;
 const CHECKSUM_BYTES = 8;
 
 /** Reads a big-endian number. */

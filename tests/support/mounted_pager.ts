@@ -4,7 +4,9 @@
  */
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
-import { type MountedDatabase, SHARED_LOCK, type Side } from "../../core/mount/mounted_database.ts";
+import { SHARED_LOCK } from "../../core/mount/database_locks.ts";
+import type { MountedDatabase, Side } from "../../core/mount/mounted_database.ts";
+import type { Origin } from "../../core/mount/origin.ts";
 import type { RangeLock } from "../../core/mount/range_locks.ts";
 import type { MountedFile, SideFile } from "../../core/mount/side_file.ts";
 
@@ -16,8 +18,15 @@ export const WAL_HEADER = Buffer.from(
   "hex",
 );
 
+/** The calls of the connection whose locks `lock` takes, and those of another program. */
+export const PAGER: Origin = { thread: 1, handle: 1, owner: "pager", isProcess: (pid) => pid === 1 };
+export const OTHER: Origin = { thread: 2, handle: 2, owner: "other", isProcess: (pid) => pid === 2 };
+
 export function lock(file: MountedFile, offset: number, type: RangeLock["type"]) {
+  const isRemoved = ({ first }: RangeLock) => type !== "write" && first === offset;
+  const unlocked = file.unlocking?.(isRemoved);
   file.locks.set({ owner: "pager", handle: 1, pid: 1, first: offset, last: offset, type });
+  return unlocked;
 }
 
 /** Opens a copy of a file in native SQLite. Returns the file afterward, and the result of `work`. */
@@ -61,7 +70,8 @@ export class MountedPager {
   }
 
   side(side: Side) {
-    return this.sides[side] ??= this.database.create(side, () => {});
+    const mapped = { load: () => Promise.resolve(undefined), store() {} };
+    return this.sides[side] ??= Object.assign(this.database.create(side, mapped), { openCount: 1 });
   }
 
   async run(sql: string) {
@@ -72,43 +82,45 @@ export class MountedPager {
 
   /** Writes a transaction's pages under a journal, and stops before the commit point. */
   async begin(file: Uint8Array) {
-    await this.side("journal").write(0, JOURNAL_HEADER);
-    for (const { at, bytes } of changedPages(this.written, file)) await this.database.write(at, bytes);
+    await this.side("journal").write(0, JOURNAL_HEADER, PAGER);
+    for (const { at, bytes } of changedPages(this.written, file)) await this.database.write(at, bytes, PAGER);
   }
 
-  async writeFrame(frame: number, page: number, pageCount: number, bytes: Uint8Array) {
+  async writeFrame(frame: number, page: number, pageCount: number, bytes: Uint8Array, origin = PAGER) {
     const header = Buffer.alloc(24);
     header.writeUInt32BE(page, 0);
     header.writeUInt32BE(pageCount, 4);
-    await this.side("wal").write(32 + frame * FRAME_BYTES, header);
-    await this.side("wal").write(56 + frame * FRAME_BYTES, bytes);
+    await this.side("wal").write(32 + frame * FRAME_BYTES, header, origin);
+    await this.side("wal").write(56 + frame * FRAME_BYTES, bytes, origin);
   }
 
   async checkpoint() {
     for (const at of this.#logged.splice(0).filter((at) => at < this.committed.length)) {
-      await this.database.write(at, this.committed.subarray(at, at + PAGE_BYTES));
+      await this.database.write(at, this.committed.subarray(at, at + PAGE_BYTES), PAGER);
     }
-    this.database.truncate(this.committed.length);
+    this.database.truncate(this.committed.length, PAGER);
     this.written = this.committed;
   }
 
   async #commitToFile(file: Uint8Array) {
     await this.begin(file);
     try {
-      await this.side("journal").truncate(0);
+      await this.side("journal").truncate(0, PAGER);
     } catch (error) {
-      this.database.truncate(this.written.length);
-      for (const { at, bytes } of changedPages(file, this.written)) await this.database.write(at, bytes);
-      await this.side("journal").truncate(0);
+      this.database.truncate(this.written.length, PAGER);
+      for (const { at, bytes } of changedPages(file, this.written)) {
+        await this.database.write(at, bytes, PAGER);
+      }
+      await this.side("journal").truncate(0, PAGER);
       throw error;
     }
-    this.database.truncate(file.length);
+    this.database.truncate(file.length, PAGER);
     this.written = file;
   }
 
   async #commitToWal(file: Uint8Array) {
     const pages = changedPages(this.committed, file);
-    if (this.#logged.length === 0) await this.side("wal").write(0, WAL_HEADER);
+    if (this.#logged.length === 0) await this.side("wal").write(0, WAL_HEADER, PAGER);
     for (const [i, { at, bytes }] of pages.entries()) {
       const pageCount = i === pages.length - 1 ? file.length / PAGE_BYTES : 0;
       await this.writeFrame(this.#logged.length + i, at / PAGE_BYTES + 1, pageCount, bytes);

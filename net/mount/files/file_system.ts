@@ -1,4 +1,6 @@
 import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import type { Origin } from "../../../core/mount/origin.ts";
+import type { RangeLock } from "../../../core/mount/range_locks.ts";
 import type { Channel } from "../fuse/channel.ts";
 import {
   attributeReply,
@@ -12,11 +14,14 @@ import {
 } from "../fuse/replies.ts";
 import { Op, type Request } from "../fuse/request.ts";
 import type { DirectoryEntry } from "../system/descriptor.ts";
-import { At, Errno, Open, type RawText } from "../system/libc.ts";
-import type { OpenFile } from "./inode.ts";
+import { At, Errno, hasErrno, Open, type RawText } from "../system/libc.ts";
+import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode } from "./local_inode.ts";
 import { LockRequests } from "./lock_requests.ts";
 import type { Namespace } from "./namespace.ts";
+import { ReplicatedInode } from "./replicated_inode.ts";
+import { originOf } from "./request_origin.ts";
+import { volumeWarning } from "./single_file_volumes.ts";
 
 /** Decodes each FUSE request, and passes it to a name, an inode or an open file. */
 export class FileSystem {
@@ -67,21 +72,24 @@ export class FileSystem {
       case Op.read:
         return this.#fileOf(request).read(request.u64(8), request.u32(16));
       case Op.write:
-        return this.#write(request);
+        return this.#write(inode, request);
       case Op.fsync:
       case Op.fsyncdir:
         return this.#fileOf(request).sync();
-      case Op.fallocate:
-        return this.#fileOf(request).allocate(request.u64(8), request.u64(16), request.u32(24));
+      case Op.fallocate: {
+        const origin = originOf(request, request.u64(0));
+        return this.#fileOf(request).allocate(request.u64(8), request.u64(16), request.u32(24), origin);
+      }
       case Op.getattr:
-        return attributeReply(inode.status());
+        return this.#afterInvalidations(attributeReply(inode.status()));
       case Op.setattr: {
         const changes = request.changes();
         const file = changes.handle === undefined ? undefined : this.#files.get(changes.handle);
-        return andThen(inode.change(changes, file), () => attributeReply(inode.status()));
+        const origin = originOf(request, changes.handle);
+        return andThen(inode.change(changes, file, origin), () => attributeReply(inode.status()));
       }
       case Op.open:
-        return this.#opened(inode.open(request.u32(0)));
+        return this.#open(inode, request.u32(0), request.thread);
       case Op.opendir:
         return this.#opened({ ...inode.open(Open.RDONLY), caching: Caching.fresh });
       case Op.flush: {
@@ -90,9 +98,10 @@ export class FileSystem {
         // In POSIX, closing any descriptor drops a process's locks. SQLite would not notice, for example after its
         // application has copied the file, so a replicated file keeps the locks of its other descriptors.
         const dropsAll = inode instanceof LocalInode;
-        return this.#locks.close(
+        return this.#close(
           inode,
           (lock) => lock.owner === owner && (dropsAll || lock.handle === handle),
+          originOf(request, handle, owner),
         );
       }
       case Op.release:
@@ -102,7 +111,7 @@ export class FileSystem {
         this.#files.delete(handle);
         this.#listings.delete(handle);
         // Only open file description locks remain after the flush.
-        return this.#locks.close(inode, (lock) => lock.handle === handle);
+        return this.#close(inode, (lock) => lock.handle === handle, originOf(request, handle));
       }
       default:
         return this.#handleName(request);
@@ -133,9 +142,9 @@ export class FileSystem {
       case Op.link:
         return names.make(linkAt(8), (tree, link) => tree.makeLink(link, names.localInode(request.u64(0))));
       case Op.unlink:
-        return names.remove(linkAt(0), 0);
+        return names.remove(linkAt(0), 0, originOf(request));
       case Op.rmdir:
-        return names.remove(linkAt(0), At.REMOVEDIR);
+        return names.remove(linkAt(0), At.REMOVEDIR, originOf(request));
       case Op.rename:
       case Op.rename2: {
         const hasFlags = request.op === Op.rename2;
@@ -151,14 +160,34 @@ export class FileSystem {
     }
   }
 
+  #open(inode: Inode, flags: number, thread: number): Reply {
+    const access = flags & Open.ACCMODE;
+    if (!isDatabase(inode) || access === Open.RDONLY) return this.#opened(inode.open(flags));
+    // SQLite never opens a file only for writing. Such writes bypass the cache, so that they cannot leave bytes in it.
+    if (access === Open.WRONLY) return this.#opened(inode.open(), Caching.none | Caching.kept);
+    inode.name.warnOnce(() => volumeWarning(thread, inode.name.text));
+    return this.#opened(inode.open());
+  }
+
+  /** If a process is killed during a write, the kernel may cache its bytes and never send the request. */
+  #close(inode: Inode, isRemoved: (lock: RangeLock) => boolean, origin: Origin): MaybePromise<void> {
+    const exclusive = isDatabase(inode) ? inode.name.replica.database.locks.exclusive : undefined;
+    if (exclusive !== undefined && isRemoved(exclusive)) void this.#invalidate(inode.id, 0, 0);
+    return this.#locks.close(inode, isRemoved, origin);
+  }
+
   /** The kernel copies a write into its cache first, and may keep it there even if the write fails. */
-  #write(request: Request): MaybePromise<Reply> {
-    const { inode } = request;
+  #write(inode: Inode, request: Request): MaybePromise<Reply> {
+    const origin = originOf(request, request.u64(0), request.writeOwner);
     const file = this.#fileOf(request);
     const at = request.u64(8);
     const length = request.u32(16);
-    return attempt(() => file.write(at, request.bytes(40, length)), () => [length, 0], (error) => {
-      if (file.caching !== Caching.none) void this.#invalidate(inode, at, length);
+    return attempt(() => file.write(at, request.bytes(40, length), origin), () => [length, 0], (error) => {
+      if (origin.owner !== undefined) throw error;
+      void this.#invalidate(inode.id, at, length);
+      if (isDatabase(inode) && hasErrno(error, Errno.PERM)) {
+        inode.name.replica.database.noteRejected(at, length, origin, this.#lastHandle);
+      }
       throw error;
     });
   }
@@ -170,7 +199,10 @@ export class FileSystem {
     this.#invalidations.delete(done);
   }
 
-  /** Delays a lock's reply, so that the next transaction cannot read the bytes of a failed write. */
+  /**
+   * Delays a reply, so that the next transaction cannot read the bytes of a failed write. A transaction begins with a
+   * lock. With exclusive locking, SQLite takes none, but it gets the file's size after an error.
+   */
   #afterInvalidations(reply: MaybePromise<Reply>): MaybePromise<Reply> {
     if (this.#invalidations.size === 0) return reply;
     return Promise.all([reply, ...this.#invalidations]).then(([result]) => result);
@@ -185,12 +217,16 @@ export class FileSystem {
     return directoryReply(entries, first, request.u32(16));
   }
 
-  #opened(file: OpenFile): Words {
+  #opened(file: OpenFile, caching = file.caching): Words {
     this.#files.set(++this.#lastHandle, file);
-    return openReply(this.#lastHandle, file.caching);
+    return openReply(this.#lastHandle, caching);
   }
 
   #fileOf(request: Request): OpenFile {
     return this.#files.get(request.u64(0))!;
   }
+}
+
+function isDatabase(inode: Inode): inode is ReplicatedInode {
+  return inode instanceof ReplicatedInode && inode.name.side === undefined;
 }

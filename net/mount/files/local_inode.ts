@@ -1,3 +1,4 @@
+import type { Origin } from "../../../core/mount/origin.ts";
 import { RangeLocks } from "../../../core/mount/range_locks.ts";
 import { HEADER_BYTES } from "../../../core/pages/database_header.ts";
 import { Caching } from "../fuse/replies.ts";
@@ -75,7 +76,7 @@ export class LocalInode implements Inode {
     return this.#deletedStatus ?? this.use((file) => file.status());
   }
 
-  change(changes: AttributeChanges, opened: OpenFile | undefined): void {
+  change(changes: AttributeChanges, opened: OpenFile | undefined, origin: Origin): void {
     const { size, times } = changes;
     const deleted = this.#deletedStatus;
     if (deleted !== undefined && size === undefined && times === undefined) {
@@ -85,7 +86,7 @@ export class LocalInode implements Inode {
     }
     this.use((file) => {
       changeAccess(file, changes);
-      if (size !== undefined && opened !== undefined) opened.truncate(size);
+      if (size !== undefined && opened !== undefined) opened.truncate(size, origin);
       else if (size !== undefined) checked(libc.truncate(cString(file.path), BigInt(size)));
       if (times !== undefined) checked(libc.utimensat(At.FDCWD, cString(file.path), times, 0));
     });

@@ -1,5 +1,6 @@
-import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
-import type { RangeLock } from "../../../core/mount/range_locks.ts";
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import type { Origin } from "../../../core/mount/origin.ts";
+import { overlaps, type RangeLock } from "../../../core/mount/range_locks.ts";
 import { lockReply, type Reply } from "../fuse/replies.ts";
 import { Errno } from "../system/libc.ts";
 import type { Inode } from "./inode.ts";
@@ -22,14 +23,18 @@ export class LockRequests {
     return lockReply(inode.locks.conflict(lock) ?? { ...lock, type: "unlock" });
   }
 
-  set(inode: Inode, lock: RangeLock): Reply {
+  set(inode: Inode, lock: RangeLock): MaybePromise<Reply> {
     if (lock.type !== "unlock") inode.locking?.();
-    if (!inode.locks.set(lock)) return Errno.AGAIN;
-    this.#wake(inode);
+    if (inode.locks.conflict(lock) !== undefined) return Errno.AGAIN;
+    const isRemoved = (held: RangeLock): boolean =>
+      lock.type !== "write" && held.owner === lock.owner && overlaps(held, lock);
+    const grant = (): Reply => inode.locks.set(lock) ? this.#wake(inode) : Errno.AGAIN;
+    return andThen(inode.unlocking?.(isRemoved), grant);
   }
 
   setOrWait(inode: Inode, lock: RangeLock, requestId: number): MaybePromise<Reply> {
-    if (this.set(inode, lock) !== Errno.AGAIN) return;
+    const result = this.set(inode, lock);
+    if (result !== Errno.AGAIN) return result;
     const reply = Promise.withResolvers<Reply>();
     this.#waiters.set(requestId, { inode, lock, reply });
     return reply.promise;
@@ -42,12 +47,12 @@ export class LockRequests {
     return null;
   }
 
-  close(inode: Inode, isRemoved: (lock: RangeLock) => boolean): MaybePromise<void> {
+  close(inode: Inode, isRemoved: (lock: RangeLock) => boolean, origin: Origin): MaybePromise<void> {
     const remove = (): void => {
       inode.locks.remove(isRemoved);
       this.#wake(inode);
     };
-    return attempt(() => inode.closing?.(isRemoved), remove, remove);
+    return andThen(inode.closing?.(isRemoved, origin), remove);
   }
 
   #wake(changed: Inode): void {

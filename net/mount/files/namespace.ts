@@ -1,6 +1,7 @@
 import { basename } from "node:path";
 import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { SIDES } from "../../../core/mount/mounted_database.ts";
+import type { Origin } from "../../../core/mount/origin.ts";
 import { NotPermitted } from "../../../core/mount/side_file.ts";
 import type { Channel } from "../fuse/channel.ts";
 import { ABSENT_REPLY, entryReply, type Words } from "../fuse/replies.ts";
@@ -26,7 +27,7 @@ interface Parent {
 /** The mount's names. Each one belongs to a replicated database, or passes through to the local disk. */
 export class Namespace {
   readonly #local: LocalTree;
-  readonly #channel: Pick<Channel, "store">;
+  readonly #channel: Pick<Channel, "mapped">;
   /** For each directory, the names that cannot be renamed or replaced. */
   readonly #fixed = new Map<LocalInode, Map<RawText, ReplicatedName | Parent>>();
   /** The inodes that the kernel knows, with the number of replies that it has yet to forget. */
@@ -36,7 +37,7 @@ export class Namespace {
   constructor(
     directory: Descriptor,
     replicas: readonly Replica[],
-    channel: Pick<Channel, "store">,
+    channel: Pick<Channel, "mapped">,
     onWrite: WriteObserver,
   ) {
     this.#channel = channel;
@@ -110,14 +111,14 @@ export class Namespace {
     return this.lookup(link);
   }
 
-  remove(link: Link, flags: number): MaybePromise<void> {
+  remove(link: Link, flags: number, origin: Origin): MaybePromise<void> {
     const name = this.#replicatedAt(link);
     if (name?.side === undefined) {
       this.#requireLocal(link, "delete");
       return this.#local.remove(link, flags);
     }
     const { side, replica } = name;
-    return andThen(name.guard("delete", () => replica.database.remove(side)), () => {
+    return andThen(name.guard("delete", () => replica.database.remove(side, origin)), () => {
       name.inode = undefined;
     });
   }
@@ -167,7 +168,7 @@ export class Namespace {
   #createSide(name: ReplicatedName): ReplicatedInode {
     const id = ++this.#lastId;
     try {
-      const file = name.replica.database.create(name.side!, (bytes) => this.#channel.store(id, bytes));
+      const file = name.replica.database.create(name.side!, this.#channel.mapped(id));
       name.inode = new ReplicatedInode(id, name, file);
       return name.inode;
     } catch (error) {

@@ -1,7 +1,9 @@
+import { AssertionError } from "../../../core/base/assert.ts";
 import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
-import type { MountedDatabase, Side } from "../../../core/mount/mounted_database.ts";
+import { ForeignCheckpoint, type MountedDatabase, type Side } from "../../../core/mount/mounted_database.ts";
+import type { Origin } from "../../../core/mount/origin.ts";
 import type { RangeLock, RangeLocks } from "../../../core/mount/range_locks.ts";
 import { type MountedFile, NotPermitted, SideFile } from "../../../core/mount/side_file.ts";
 import { Caching } from "../fuse/replies.ts";
@@ -10,6 +12,7 @@ import type { Descriptor, FileStatus } from "../system/descriptor.ts";
 import { Errno, hasErrno, SystemError } from "../system/libc.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 import { changeAccess } from "./local_inode.ts";
+import { foreignWalError } from "./single_file_volumes.ts";
 
 /** Above the numbers that local disks use, because SQLite tells files apart by their inode numbers. */
 const FIRST_INODE_NUMBER = 1n << 52n;
@@ -28,6 +31,7 @@ export interface Replica {
 export class ReplicatedName {
   /** Undefined while the file does not exist. */
   inode: ReplicatedInode | undefined;
+  #hasWarned = false;
 
   constructor(readonly replica: Replica, readonly side: Side | undefined) {}
 
@@ -44,7 +48,16 @@ export class ReplicatedName {
     return attempt(checkedWork, (result) => result, (error) => this.fail(verb, error));
   }
 
+  /** Logs the first warning that `find` returns for this name. */
+  warnOnce(find: () => string | undefined): void {
+    const warning = this.#hasWarned ? undefined : find();
+    if (warning === undefined) return;
+    this.replica.report(`Warning: ${warning}`);
+    this.#hasWarned = true;
+  }
+
   fail(verb: string, error: unknown): never {
+    if (error instanceof AssertionError) this.replica.database.remote.lease.end(error);
     const fix = error instanceof SystemError
       ? "; check the local disk, which holds the journal and the WAL"
       : "";
@@ -63,7 +76,12 @@ function errnoOf(error: unknown): number {
   return isFull || hasErrno(error, Errno.NOSPC) ? Errno.NOSPC : Errno.NOLINK;
 }
 
-/** A replicated database, or one of its side files. Opening it creates no state, so it is its own open file. */
+function unlockedWalWarning(name: string): string {
+  return `a connection writes ${name} without SQLite's locks. Its commits are replicated, but its checkpoints ` +
+    "fail, so the WAL grows without limit; use SQLite's default locking, without unix-dotfile or unix-none";
+}
+
+/** A replicated database, or one of its side files. Its open files are all alike, so it represents them too. */
 export class ReplicatedInode implements Inode, OpenFile {
   readonly #file: MountedFile;
   #modifiedMs = Date.now();
@@ -101,13 +119,14 @@ export class ReplicatedInode implements Inode, OpenFile {
     };
   }
 
-  change(changes: AttributeChanges): MaybePromise<void> {
+  change(changes: AttributeChanges, _file: OpenFile | undefined, origin: Origin): MaybePromise<void> {
     if (this.name.side === undefined) changeAccess(this.name.replica.access, changes);
-    if (changes.size !== undefined) return this.truncate(changes.size);
+    if (changes.size !== undefined) return this.truncate(changes.size, origin);
   }
 
   open(): OpenFile {
     this.name.guard("open", () => {});
+    if (this.#file instanceof SideFile) this.#file.openCount++;
     return this;
   }
 
@@ -115,39 +134,65 @@ export class ReplicatedInode implements Inode, OpenFile {
     this.name.guard("lock", () => {});
   }
 
-  closing(isRemoved: (lock: RangeLock) => boolean): MaybePromise<void> {
-    return attempt(
-      () => this.#file.closing?.(isRemoved),
-      () => {},
-      (error) => this.name.fail("close", error),
-    );
+  unlocking(isRemoved: (lock: RangeLock) => boolean): MaybePromise<void> {
+    return this.#orStop(() => this.#file.unlocking?.(isRemoved));
+  }
+
+  closing(isRemoved: (lock: RangeLock) => boolean, origin: Origin): MaybePromise<void> {
+    return this.#orStop(() => this.#file.closing?.(isRemoved, origin));
   }
 
   read(at: number, length: number): MaybePromise<Uint8Array> {
     return this.name.guard("read", () => this.#file.read(at, length));
   }
 
-  write(at: number, bytes: Uint8Array): MaybePromise<void> {
+  write(at: number, bytes: Uint8Array, origin: Origin): MaybePromise<void> {
+    const { name } = this;
+    const { database } = name.replica;
     this.#modifiedMs = Date.now();
-    return this.name.guard("write", () => this.#file.write(at, bytes));
+    const onWritten = (): void => {
+      if (name.side === "wal" && database.walWriter === undefined) {
+        name.warnOnce(() => unlockedWalWarning(name.text));
+      }
+    };
+    return name.guard(
+      "write",
+      () =>
+        attempt(() => this.#file.write(at, bytes, origin), onWritten, (error) => {
+          if (!(error instanceof ForeignCheckpoint)) throw error;
+          throw database.remote.lease.end(foreignWalError(origin.thread, name.text));
+        }),
+    );
   }
 
-  truncate(size: number): MaybePromise<void> {
-    return this.name.guard("truncate", () => this.#file.truncate(size));
+  truncate(size: number, origin: Origin): MaybePromise<void> {
+    return this.name.guard("truncate", () => this.#file.truncate(size, origin));
   }
 
-  allocate(at: number, length: number, mode: number): MaybePromise<void> {
+  allocate(at: number, length: number, mode: number, origin: Origin): MaybePromise<void> {
     if (mode !== 0) throw new SystemError(Errno.OPNOTSUPP);
-    if (at + length > this.#file.size) return this.truncate(at + length);
+    if (at + length > this.#file.size) return this.truncate(at + length, origin);
   }
 
   /** The commit point makes a transaction durable, and nothing else must be. */
   sync(): void {}
 
-  close(): void {}
+  close(): void {
+    if (this.#file instanceof SideFile) this.#file.openCount--;
+  }
 
   /** Call when the kernel no longer uses this inode. */
   forget(): void {
     if (this.name.inode !== this && this.#file instanceof SideFile) this.#file.storage.close();
+  }
+
+  /** A lock is released even if this work fails, and the next connection could then miss a commit. */
+  #orStop(work: () => MaybePromise<void>): MaybePromise<void> {
+    return attempt(work, () => {}, (cause) => {
+      const error = new Error(`Cannot unlock ${this.name.text}, so the mount stops: ${messageOf(cause)}`, {
+        cause,
+      });
+      this.name.replica.database.remote.lease.end(error);
+    });
   }
 }

@@ -1,15 +1,18 @@
-import { setImmediate } from "node:timers/promises";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import type { MappedMemory } from "../../../core/mount/wal_index_file.ts";
 import { Descriptor } from "../system/descriptor.ts";
 import { checked, Errno, errno, libc, Open, SystemError } from "../system/libc.ts";
 import { long, type Reply } from "./replies.ts";
-import { MESSAGE_BYTES_MAX, Request } from "./request.ts";
+import { MESSAGE_BYTES_MAX, Op, Request } from "./request.ts";
 
 const F_SETFL = 4;
 const POLLIN = 1;
 const NOTIFY_INVAL_INODE = 2;
 const NOTIFY_STORE = 4;
+const NOTIFY_RETRIEVE = 5;
 const HEADER_BYTES = 16;
+const RETRIEVAL_BYTES = 48;
+const RETRIEVED_HEADER_BYTES = 40;
 const STORE_HEADER_BYTES = 40;
 const INVALIDATION_BYTES = 40;
 const READ_BYTES = BigInt(MESSAGE_BYTES_MAX);
@@ -30,6 +33,9 @@ export class Channel {
   readonly #outputWords = new Uint32Array(this.#output.buffer);
   /** Closing the second socket wakes a thread that polls the first. */
   readonly #wake = Descriptor.pair(Open.CLOEXEC);
+  /** The loads that wait for the kernel, by ID. There is at most one for each database. */
+  readonly #loads = new Map<number, (bytes: Uint8Array) => void>();
+  #lastLoad = 0;
   #pendingCount = 0;
   #isStopped = false;
   #failure: unknown;
@@ -57,24 +63,16 @@ export class Channel {
     this.#isStopped = true;
   }
 
-  /**
-   * Overwrites the start of a file in the kernel's cache. This runs on another thread, because the kernel may
-   * first wait for a request about the same page.
-   */
-  async store(inode: number, bytes: Uint8Array): Promise<void> {
-    const message = new Uint8Array(STORE_HEADER_BYTES + bytes.length);
-    const header = [message.length, NOTIFY_STORE, ...long(0), ...long(inode), ...long(0), bytes.length, 0];
-    new Uint32Array(message.buffer, 0, header.length).set(header);
-    message.set(bytes, STORE_HEADER_BYTES);
-    if (await libc.writeLater(this.#device.number, message, BigInt(message.length)) < 0) {
-      throw new Error("the kernel did not accept a change to its cache; restart the mount");
-    }
+  mapped(inode: number): MappedMemory {
+    return { load: (length) => this.#load(inode, length), store: (bytes) => this.#store(inode, bytes) };
   }
 
-  /** Removes a range of a file from the kernel's cache. The reply to a read or write must not wait for this. */
+  /**
+   * Removes a range of a file from the kernel's cache. The reply to a read or write must not wait for this, because
+   * that request may keep a page locked.
+   * @param length 0 for the rest of the file
+   */
   async invalidate(inode: number, at: number, length: number): Promise<void> {
-    // The current request may keep a page locked until its reply is sent.
-    await setImmediate();
     if (this.#isStopped) return;
     const words = Uint32Array.of(
       INVALIDATION_BYTES,
@@ -83,6 +81,32 @@ export class Channel {
     );
     // The write fails only if the kernel no longer has the inode.
     await libc.writeLater(this.#device.number, new Uint8Array(words.buffer), BigInt(INVALIDATION_BYTES));
+  }
+
+  /** The kernel sends the bytes as a request of their own. */
+  #load(inode: number, length: number): Promise<Uint8Array | undefined> {
+    const id = ++this.#lastLoad;
+    const words = Uint32Array.of(
+      RETRIEVAL_BYTES,
+      NOTIFY_RETRIEVE,
+      ...[0, id, inode, 0, length].flatMap(long),
+    );
+    return new Promise((resolve) => {
+      if (libc.write(this.#device.number, words, BigInt(RETRIEVAL_BYTES)) < 0) resolve(undefined);
+      else this.#loads.set(id, resolve);
+    });
+  }
+
+  /** This runs on another thread, because the kernel may first wait for a request about the same page. */
+  async #store(inode: number, bytes: Uint8Array): Promise<void> {
+    if (this.#isStopped) return;
+    const message = new Uint8Array(STORE_HEADER_BYTES + bytes.length);
+    const header = [message.length, NOTIFY_STORE, ...long(0), ...long(inode), ...long(0), bytes.length, 0];
+    new Uint32Array(message.buffer, 0, header.length).set(header);
+    message.set(bytes, STORE_HEADER_BYTES);
+    if (await libc.writeLater(this.#device.number, message, BigInt(message.length)) < 0) {
+      throw new Error("the kernel did not accept a change to its cache; restart the mount");
+    }
   }
 
   #serveBurst(handle: RequestHandler, polled: Int32Array<ArrayBuffer>): void {
@@ -97,7 +121,11 @@ export class Channel {
   }
 
   #serveOne(handle: RequestHandler): void {
-    const { id } = this.#request;
+    const { id, op } = this.#request;
+    if (op === Op.notifyReply) {
+      this.#loads.get(id)?.(this.#request.bytes(RETRIEVED_HEADER_BYTES, this.#request.u32(16)).slice());
+      return void this.#loads.delete(id);
+    }
     try {
       const reply = handle(this.#request);
       if (reply instanceof Promise) void this.#replyLater(id, reply);

@@ -33,6 +33,7 @@ export const Op = {
   setlkw: 33,
   create: 35,
   interrupt: 36,
+  notifyReply: 41,
   batchForget: 42,
   fallocate: 43,
   rename2: 45,
@@ -56,6 +57,7 @@ const Valid = {
   ATIME_NOW: 128,
   MTIME_NOW: 256,
 } as const;
+const WRITE_LOCKOWNER = 2;
 const UTIME_NOW = (1n << 30n) - 1n;
 const UTIME_OMIT = (1n << 30n) - 2n;
 
@@ -95,6 +97,16 @@ export class Request {
 
   get caller(): Caller {
     return { uid: this.#words[6]!, gid: this.#words[7]! };
+  }
+
+  /** The calling thread's ID, or 0 if it is outside this process's PID namespace. */
+  get thread(): number {
+    return this.#words[8]!;
+  }
+
+  /** A write has a lock owner only if it bypasses the kernel's cache. */
+  get writeOwner(): string | undefined {
+    return (this.u32(20) & WRITE_LOCKOWNER) === 0 ? undefined : this.lockOwner(24);
   }
 
   /** @param at the offset after the header, as in the following methods */

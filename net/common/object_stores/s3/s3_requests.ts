@@ -69,7 +69,7 @@ const REGION_DEFAULT = "us-east-1";
 /** A region becomes part of the signed header, which `fetch` quotes in its error if it is invalid. */
 const REGION = /^[ -~]*$/;
 /** Some stores quote the request's `Authorization` header in their error message. */
-const SIGNED_HEADER = /\w+-HMAC-SHA256 +Credential=[^]*?Signature=\w+/g;
+const SIGNED_HEADER = /(?:AWS4|GOOG4)-HMAC-SHA256 +Credential=[^<]*/g;
 /** Only this much of a response body is searched for an error. */
 const ERROR_BYTES_MAX = 64 * 1024;
 

@@ -32,6 +32,8 @@ export interface ConnectionOptions {
   /** The PEM certificate of the nodes' CA. If undefined, only public CAs are trusted. */
   readonly authority?: string | undefined;
   readonly timeoutMs: number;
+  /** Whether the user chose the timeout. A default can be too long to wait for a mistyped host name. */
+  readonly hasOwnTimeout?: boolean;
 }
 
 export interface ClientContext extends CommandContext {
@@ -99,10 +101,9 @@ export function clientCommand<
       const [urls, tokens, authority] = [readUrls(url), reader.tokens(), readCaCertificate(reader)];
       return { ...readGiven(definition, reader), urls, ...tokens, authority, timeoutMs };
     },
-    run: (options, context) => {
-      // With a default of ten minutes, a mistyped host name would take that long to report.
-      const tries = options.timeoutMs === timeout.defaultMs ? { attemptsMax: DEFAULTS.attemptsMax } : {};
-      return definition.run(options, { ...context, client: openClient(options, context.output, tries) });
+    run: (given, context) => {
+      const options = { ...given, hasOwnTimeout: given.timeoutMs !== timeout.defaultMs };
+      return definition.run(options, { ...context, client: openClient(options, context.output) });
     },
   };
 }
@@ -129,12 +130,15 @@ type Tries = Pick<ClientOptions, "fetch" | "attemptsMax" | "discover">;
 
 /** Creates a client that prints a notice to `output` if no node responds promptly. */
 export function openClient(
-  { urls, token, authority, timeoutMs }: Omit<ConnectionOptions, "token"> & { token: ClientOptions["token"] },
+  { urls, token, authority, timeoutMs, hasOwnTimeout }: Omit<ConnectionOptions, "token"> & {
+    token: ClientOptions["token"];
+  },
   output: Pick<Output, "stderr">,
   { fetch = outgoingFetch, ...tries }: Tries = {},
 ): Client {
   const trusted = authority === undefined ? fetch : trustingFetch(authority);
   const client: Client = connect(urls, {
+    ...hasOwnTimeout ? {} : { attemptsMax: DEFAULTS.attemptsMax },
     ...tries,
     // Print no notice for a client that is limited to one attempt. Such a client only checks whether a node
     // is reachable.

@@ -1,5 +1,6 @@
 import { deepStrictEqual, equal, rejects } from "node:assert/strict";
-import { connect } from "../client.ts";
+import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
+import { Client, connect } from "../client.ts";
 
 const HEAD = '{"columns":["a"]}\n';
 const END = '{"index":7}\n';
@@ -54,4 +55,22 @@ Deno.test("a stream rejects another program's response and an endless line", asy
   for (const body of [["<html>\n"], ["{}\n"], [HEAD, "[", "1".repeat(60), "1".repeat(60)]]) {
     await rejects(open([body], 100).db.stream("").next(), { code: "invalid_answer" });
   }
+});
+
+Deno.test("a stream that is aborted before its first row does not run again", async () => {
+  const controller = new AbortController();
+  const runtime = new ManualRuntime();
+  const body = new ReadableStream({ pull: () => controller.abort() }, { highWaterMark: 0 });
+  runtime.fetch = () => Promise.resolve(new Response(body));
+  const db = new Client("http://a", { discover: false }, runtime).database("main");
+  await rejects(db.stream("", [], { signal: controller.signal }).next(), { code: "cancelled" });
+  deepStrictEqual(runtime.pauses, []);
+});
+
+Deno.test("a stream keeps the parts of a row that spans several chunks", async () => {
+  const { db } = open([[HEAD, ROWS, ROWS.slice(0, 10), ROWS.slice(10, 20), ROWS.slice(20), END]]);
+  deepStrictEqual((await Array.fromAsync(db.stream<{ a: string }>(""))).map(({ a }) => a.length), [
+    300_000,
+    300_000,
+  ]);
 });

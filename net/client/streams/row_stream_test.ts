@@ -152,3 +152,16 @@ Deno.test("an unfinished stream leaves no timer when its transaction ends", () =
       await tx.rollback();
     }
   }));
+
+Deno.test("a stream that is aborted at the end of a part leaves its transaction usable", () =>
+  ClientCluster.with(1, SCHEMA, async ({ db }) => {
+    const controller = new AbortController();
+    const tx = await db.begin({ mode: "read" });
+    // Each row fills a part.
+    const rows = tx.stream("SELECT hex(zeroblob(200000)) FROM t LIMIT 3", [], { signal: controller.signal });
+    await rows.next();
+    controller.abort();
+    await rejects(rows.next(), { code: "cancelled" });
+    deepStrictEqual(await tx.first("SELECT 1 AS a"), { a: 1 });
+    await tx.commit();
+  }));

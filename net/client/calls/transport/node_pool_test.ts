@@ -39,7 +39,6 @@ function open(version: 1 | 2 = 1) {
 }
 
 Deno.test("NodePool uses the global dispatcher once fetch has shown its headers for the node", async () => {
-  equal(NodePool.open(fetch), undefined);
   for (const version of [1, 2] as const) {
     using fixture = open(version);
     const { agent, observed, transportFor } = fixture;
@@ -71,4 +70,20 @@ Deno.test("NodePool leaves every unfamiliar request, dispatcher and fetch to fet
   equal(observed.length, 1_024);
   globalThis.fetch = Object.assign(() => Promise.reject(), { toString: () => "internal/deps/undici" });
   deepStrictEqual([transportFor(), transportFor()], [undefined, undefined]);
+});
+
+Deno.test("NodePool opens only in a version of Node.js whose undici is known", () => {
+  const names = ["Deno", "process"];
+  const descriptors = names.map((name) => Object.getOwnPropertyDescriptor(globalThis, name)!);
+  const opens = (undici: string, getBuiltinModule?: () => object): boolean => {
+    Object.defineProperty(globalThis, "process", { value: { versions: { undici }, getBuiltinModule } });
+    return NodePool.open(fetch) instanceof NodePool;
+  };
+  try {
+    equal(opens("7.0.0", Object), false);
+    Reflect.deleteProperty(globalThis, "Deno");
+    deepStrictEqual([opens("7.0.0", Object), opens("60.0.0", Object), opens("6.0.0")], [true, false, false]);
+  } finally {
+    names.forEach((name, at) => Object.defineProperty(globalThis, name, descriptors[at]!));
+  }
 });

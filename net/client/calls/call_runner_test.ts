@@ -315,8 +315,10 @@ Deno.test("an outage ends a call at its timeout, and uses up none of the attempt
   // The client's timeout also bounds the outage for a call that has a longer one by default.
   await rejects(open(outage(1_000), { timeoutMs: 60_000 }).runner.run({ ...KEYED, timeoutMs: LONGEST_MS }));
   const call = { ...KEYED, timeoutMs: 120_000, ownTimeoutMs: 120_000 };
-  await open([...outage(20), ...Array.from({ length: 20 }, () => failure("no_leader")), ...busy(15)]).runner
-    .run(call);
+  for (const code of ["no_leader", "not_leader", "stopping"] as const) {
+    const errors = Array.from({ length: 20 }, () => failure(code));
+    await open([...outage(20), ...errors, ...busy(15)]).runner.run(call);
+  }
   await rejects(open(busy(16)).runner.run(call), { code: "queue_full" });
 });
 

@@ -56,9 +56,12 @@ Deno.test("a transaction with a long timeout abandons an unresponsive node, and 
 Deno.test("a browser whose six connections are busy probes the node with a WebSocket", async () => {
   await using server = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
-    (request) => Deno.upgradeWebSocket(request, { protocol: REQUESTS_PROTOCOL }).response,
+    (request) =>
+      request.url.includes("/down/")
+        ? new Response(null, { status: 502 })
+        : Deno.upgradeWebSocket(request, { protocol: REQUESTS_PROTOCOL }).response,
   );
-  for (const [callCount, deadCount] of [[5, 5], [6, 0]] as const) {
+  for (const [prefix, callCount, deadCount] of [["", 5, 5], ["", 6, 0], ["/down", 6, 6]] as const) {
     const manual = new ManualRuntime();
     manual.fetch = () => new Promise(() => {});
     const sockets = new RequestSockets(webRuntime());
@@ -66,7 +69,7 @@ Deno.test("a browser whose six connections are busy probes the node with a WebSo
     const isAccepted = sockets.isAccepted.bind(sockets);
     sockets.isAccepted = (...args) => handshakes[handshakes.length] = isAccepted(...args);
     const probes = new Probes(Object.assign(manual, { sockets }));
-    const url = `http://127.0.0.1:${server.addr.port}`;
+    const url = `http://127.0.0.1:${server.addr.port}${prefix}`;
     let count = 0;
     for (let n = 0; n < callCount; n++) probes.watch({ url, isReplaced: undefined, onDead: () => count++ });
     manual.advance(1_000);

@@ -15,7 +15,9 @@ Deno.test("onAbort() calls the listeners that remain, and the last one to leave 
   const stops = [1, 2, 3].map((n) => onAbort(signal, () => calls.push(n)));
   first();
   stops[1]!();
+  onAbort(signal, () => stopLast());
   onAbort(signal, () => calls.push(4));
+  const stopLast = onAbort(signal, () => calls.push(5));
   equal(getEventListeners(signal, "abort").length, 1);
   controller.abort();
   deepStrictEqual(calls, [1, 3, 4]);

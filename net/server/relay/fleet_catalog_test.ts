@@ -1,4 +1,4 @@
-import { deepStrictEqual, match } from "node:assert/strict";
+import { deepStrictEqual, match, rejects } from "node:assert/strict";
 import { inRange, type NameRange } from "../../../core/base/names/name_range.ts";
 import { RelayFleet } from "../../../tests/support/relay_fleet.ts";
 import { ADMIN } from "../../common/principal.ts";
@@ -57,6 +57,7 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
   match(String(await a.query("SHOW CREATE DATABASE mysql")), /CREATE DATABASE `mysql`/);
   await a.run("SHOW CREATE DATABASE in_b", "SHOW TABLES FROM in_b", "SHOW VARIABLES");
   await a.expect(`${TABLES} AND TABLE_SCHEMA = 'in_c'`, 1152);
+  await a.expect(`${SCHEMATA} WHERE SCHEMA_NAME = 'in_c'`, 1152);
   fixture.unreachable.clear();
   await fixture.fleet.finish(fixture.fleet.steps("c")("restoring", { isRestoring: true }));
   await a.expect(LIST, 1205);
@@ -169,6 +170,7 @@ Deno.test("a MySQL listing fails if an owner hides a database that the client's 
   await connected.expect("USE in_a; SHOW DATABASES", "in_a");
   await fleet.execute("c", "_walraft", "UPDATE tokens SET digest = hex(randomblob(32))");
   await expect("wide", 1205);
+  await (await fixture.mysql("a", "wide@%", "pw")).expect("USE in_a; SHOW DATABASES LIKE 'in\\_c'", 1152);
   await expect("near", "in_a");
   fixture.cut("c");
   await expect("exact", "in_b");
@@ -258,6 +260,10 @@ Deno.test("a user can log in without a database, although the first one moved to
     await a.expect("SHOW DATABASES LIKE 'f%'", "first");
     await a.expect(`${TABLES} AND TABLE_SCHEMA <> 'in_c'`, "in_a", 1);
   }
+  fixture.cut("b");
+  await rejects(fleet.finish((await fixture.mysql("a", "wide@%", "pw")).commands.begin()), {
+    code: "database_moved",
+  });
 });
 
 Deno.test("a MySQL listing finds a database that moves meanwhile, and fails on a name with two owners", async () => {

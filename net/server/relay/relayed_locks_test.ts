@@ -35,3 +35,17 @@ Deno.test("a relayed transaction makes its lock calls first only while the owner
     await client.expect("SELECT RELEASE_ALL_LOCKS()", isOlder ? "1" : "0");
   }
 });
+
+Deno.test("a read lock on another cluster's table fails only the queries that read it", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1 });
+  for (const table of ["author", "visit"]) {
+    await fixture.fleet.execute("b", "site", `CREATE TABLE ${table} (n)`);
+  }
+  const [holder, client] = [await fixture.mysql("a"), await fixture.mysql("a")];
+  await holder.run("LOCK TABLES site.author READ");
+  await client.run("INSERT INTO site.visit VALUES (1)", "START TRANSACTION WITH CONSISTENT SNAPSHOT");
+  await client.expect("SELECT n FROM site.visit", "1");
+  await fixture.fleet.execute("b", "site", "INSERT INTO visit VALUES (2)");
+  await client.expect("SELECT n FROM site.visit", "1");
+  await client.expect("SELECT n FROM site.author", 1020);
+});

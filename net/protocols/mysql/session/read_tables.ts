@@ -28,7 +28,7 @@ export async function mayReadTables(
   names: readonly string[],
   signal: CancelSignal,
 ): Promise<boolean> {
-  if (statement.kind !== "read" || !/^(?:SELECT|WITH|VALUES)$/.test(statement.keyword)) return true;
+  if (!/^(?:SELECT|WITH|VALUES)$/.test(statement.keyword)) return true;
   const query: Query = async (sql, list, options) => {
     const text = { ...only(sql), options };
     const values = Array(text.parameterCount).fill(list === undefined ? null : JSON.stringify(list));

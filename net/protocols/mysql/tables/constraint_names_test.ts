@@ -1,6 +1,11 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
 
+const POST =
+  `(a INT CHECK (a <> 7), b INT, CHECK (b <> 7), FOREIGN KEY (a) REFERENCES t (id) ON DELETE CASCADE)`;
+const namesIn = (table: string): string =>
+  `SELECT CONSTRAINT_NAME FROM information_schema.TABLE_CONSTRAINTS WHERE TABLE_NAME = '${table}' ORDER BY 1`;
+
 Deno.test("generated constraint names follow a rename, which copies no rows", async () => {
   await using sessions = await MysqlSessions.start();
   const a = sessions.connect();
@@ -19,14 +24,10 @@ Deno.test("generated constraint names follow a rename, which copies no rows", as
   deepStrictEqual(await rootOf("o"), root);
   await a.expect("INSERT INTO o (p) VALUES (2)", 1452);
   await a.run("ALTER TABLE c DROP CHECK c_chk_2", "ALTER TABLE o DROP CHECK o_chk_1, RENAME TO w");
+  await a.expect(namesIn("w"), "own_chk_7|w_chk_2|w_ibfk_1");
   await a.run("ALTER TABLE w DROP CHECK w_chk_2, DROP CHECK own_chk_7, DROP FOREIGN KEY w_ibfk_1");
   await a.expect("INSERT INTO w (p) VALUES (9); SELECT g FROM w", "2|10");
 });
-
-const POST =
-  `(a INT CHECK (a <> 7), b INT, CHECK (b <> 7), FOREIGN KEY (a) REFERENCES t (id) ON DELETE CASCADE)`;
-const namesIn = (table: string): string =>
-  `SELECT CONSTRAINT_NAME FROM information_schema.TABLE_CONSTRAINTS WHERE TABLE_NAME = '${table}' ORDER BY 1`;
 
 Deno.test("a renamed constraint can be dropped by a former name, but by no other", async () => {
   await using sessions = await MysqlSessions.start();
@@ -90,6 +91,26 @@ Deno.test("a different constraint can take a name that a rename generated", asyn
 
   await a.run("DROP TABLE note", `CREATE TABLE note ${POST}`, "RENAME TABLE note TO post, post TO note");
   await a.expect(add("note_ibfk_1", onB), 1826);
+});
+
+Deno.test("a rename takes no name that is in use, and a former name belongs to one kind of constraint", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  const key = "FOREIGN KEY (n) REFERENCES t (id)";
+  await a.run(
+    `CREATE TABLE p (n INT, CONSTRAINT p_chk_1 CHECK (n > 0), CONSTRAINT p_chk_1 ${key},
+      CONSTRAINT p_ibfk_1 ${key}, CONSTRAINT q_ibfk_1 ${key})`,
+    "RENAME TABLE p TO q",
+    "ALTER TABLE q DROP CHECK p_chk_1",
+    "ALTER TABLE q ADD CONSTRAINT q_chk_1 CHECK (n > 1)",
+  );
+  await a.expect(namesIn("q"), "p_ibfk_1|q_chk_1|q_chk_1|q_ibfk_1");
+
+  await sessions.cluster.execute("CREATE TABLE plain (n CHECK (n > 0))");
+  await a.run("RENAME TABLE plain TO kept");
+  deepStrictEqual(await sessions.cluster.rows(1, "SELECT sql FROM sqlite_schema WHERE name = 'kept'"), [
+    ['CREATE TABLE "kept" (n CHECK (n > 0))'],
+  ]);
 });
 
 Deno.test("v13/former_names.sql: a stored definition keeps the former names of its constraints", async () => {

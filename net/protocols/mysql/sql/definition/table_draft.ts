@@ -229,7 +229,7 @@ export class TableDraft {
 
   /**
    * Frees a new constraint's name if a different constraint has it only because the table was renamed. That one gets
-   * its former name back.
+   * its original name back.
    */
   #vacateName(added: Part, columns: readonly string[]): void {
     const { name } = added;
@@ -239,8 +239,7 @@ export class TableDraft {
       if (all.length === 0 || (kind === "CHECK") !== (added.kind === "CHECK")) return part;
       const formerNames = all.filter((each) => !isSame(each, name));
       if (!isSame(part.name!, name)) return { ...part, formerNames };
-      const isOriginal = isSame(all[0]!, name);
-      if (isOriginal || meaningOf(part, own) === meaningOf(added, columns)) return part;
+      if (meaningOf(part, own) === meaningOf(added, columns)) return part;
       return { ...part, formerNames, name: all[0] };
     };
     this.constraints = this.constraints.map((each) => vacated(each, each.columns));

@@ -33,7 +33,7 @@ export class JournalFile extends SideFile {
   #isClosed = false;
   /** Whether the transaction lost its lock after changing the database. Only a rollback can follow. */
   #isHot = false;
-  /** The pages that have a record, and those of them that a rollback must restore. */
+  /** The pages that have a record, and the recorded pages that a rollback must restore. */
   readonly #recorded = new PageSet();
   readonly #unrestored = new PageSet();
 
@@ -94,7 +94,7 @@ export class JournalFile extends SideFile {
     return andThen(size === 0 ? this.#end() : undefined, () => this.storage.truncate(size));
   }
 
-  /** Every close arrives here, including those of other programs, and of a child that inherited the descriptor. */
+  /** This is also called when another program closes the file, or a child closes an inherited descriptor. */
   closing(_isRemoved: (lock: RangeLock) => boolean, origin: Origin): void {
     const writer = this.#writer;
     const isOwn = writer === undefined

@@ -136,10 +136,11 @@ Deno.test("MountedDatabase: a WAL commit fails once if its transaction could hav
     frame++;
   };
   const reject = (page: number, origin = OTHER) => database.noteRejected(offsetOf(page), 1, origin, 2);
+  lock(index, 121, "write");
   reject(3);
   await commit(3);
   lock(index, 124, "read");
-  for (const page of [3, 4, 5, pageCount + 1]) reject(page);
+  for (const page of [3, 4, 5]) reject(page);
   for (const page of [3, 6]) await commit(page);
   for (const origin of [PAGER, OTHER]) await rejects(commit(4, origin), /may have read page 4/);
   await commit(4);
@@ -168,6 +169,9 @@ Deno.test("MountedDatabase: only the holder of the write lock changes the WAL", 
   const { database } = pager;
   const wal = pager.side("wal");
   lock(index, 120, "write");
+  await wal.write(0, WAL_HEADER, OTHER);
+  throws(() => wal.truncate(0, { ...OTHER, handle: undefined }), /another process holds/);
+  wal.openCount++;
   throws(() => wal.write(0, WAL_HEADER, OTHER), /another process holds/);
   throws(() => wal.truncate(0, OTHER), /another process holds/);
   lock(database, SHARED_LOCK, "write");

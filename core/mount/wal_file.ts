@@ -134,6 +134,8 @@ export class WalFile extends SideFile {
   }
 
   #admit(origin: Origin): void {
+    // The only open file must be the writer's, even if a forked child now uses it.
+    if (origin.handle !== undefined && this.openCount === 1) return;
     const writer = this.#users.writer();
     if (writer !== undefined && !holds(origin, writer)) {
       throw new NotPermitted(

@@ -1,7 +1,7 @@
-import { match, rejects, strictEqual, throws } from "node:assert/strict";
+import { fail, match, rejects, strictEqual, throws } from "node:assert/strict";
 import { MemoryMounts } from "../../tests/support/memory_mounts.ts";
 import { sleep } from "../base/async/sleep.ts";
-import { acquireLease, type StandbyOptions } from "./lease.ts";
+import { acquireLease, isTransient, type StandbyOptions } from "./lease.ts";
 
 function acquire(cluster: MemoryMounts, options: Partial<StandbyOptions> = {}) {
   const request = () => ({ key: "k", holder: "h", databases: [] });
@@ -13,6 +13,9 @@ Deno.test("acquireLease(): only a standby waits past the timeout, until it is in
   const cluster = new MemoryMounts();
   cluster.fail("acquire", "forbidden");
   await rejects(acquire(cluster), { code: "forbidden" });
+  cluster.hooks.acquire = () => Promise.reject(new TypeError("a bug"));
+  await rejects(acquire(cluster, { onWait: () => fail("retried") }), TypeError);
+  strictEqual(isTransient(new TypeError("a bug")), false);
   cluster.fail("acquire", "no_leader", 10);
   await rejects(acquire(cluster), { code: "no_leader" });
   cluster.fail("acquire", "database_mounted", 50);

@@ -99,6 +99,7 @@ Deno.test("WalFile: overwriting a committed transaction ends the mount", async (
 Deno.test("WalFile: rejects writes that it cannot follow, and a transaction whose frames were cut off", async () => {
   const { pager, wal, pageCount } = await withEmptyWal();
   throws(() => wal.write(0, WAL_HEADER.subarray(0, 24), PAGER), /sequence of frames/);
+  throws(() => wal.write(8, WAL_HEADER, PAGER), /sequence of frames/);
   throws(() => wal.write(0, new Uint8Array(32), PAGER), /sequence of frames/);
   throws(() => wal.write(32, new Uint8Array(FRAME_BYTES + 1), PAGER), /sequence of frames/);
   await rejects(pager.writeFrame(0, 0, pageCount, pageOf(1)), /sequence of frames/);

@@ -14,6 +14,11 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "core/executor/spool": [],
   "net/cli/backup": [],
   "net/client/calls": [],
+  "net/client/streams": [],
+  "core/mount": [],
+  "net/mount/connection": [],
+  "net/mount/files": ["tests/mount/file_system_test.ts"],
+  "net/mount/fuse": ["tests/mount/file_system_test.ts"],
   "net/server/relay": [],
   "net/protocols/mysql/session": [],
 };

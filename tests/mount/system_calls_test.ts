@@ -1,11 +1,12 @@
 /**
  * Kills a writer, or fails the call, at each system call of a transaction, a checkpoint and a recovery, with real
- * SQLite on a real mount. A rotating run tries some of the calls in two modes: WAL with one SQLite, and a rollback mode with the other.
+ * SQLite on a real mount. A rotating run tries some of the calls in two modes: WAL with one SQLite, and a rollback
+ * mode with the other. The soak divides the modes among its jobs.
  */
 import { ok } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { isMissing } from "../support/installed_program.ts";
-import { isRotating, rotating, rotatingSeeds } from "../support/rotation.ts";
+import { inPart, isRotating, rotating, rotatingSeeds } from "../support/rotation.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { type Mode, scenarios } from "./faults/scenarios.ts";
 import { type Fault, Search } from "./faults/search.ts";
@@ -17,14 +18,14 @@ const PYTHONS = { old: "/usr/bin/python3", new: "python3.13" };
 const JOURNALS = ["wal", "delete", "truncate", "persist"] as const;
 const ACCESSES = ["alone", "shared", "exclusive"] as const;
 const KINDS = ["kill", "fail"] as const;
-/** A mode's calls are divided among this many tests, so that each takes less than a minute. */
+/** A mode's calls are divided among this many tests, so that each takes about a minute. */
 const PARTS = isRotating ? 1 : 2;
 /** For each scenario of a rotating run. One successor can check that many. */
 const SAMPLED_CALLS = 8;
 /** Set `MOUNT_SCENARIO` to run only the matching scenarios. */
 const SCENARIO = new RegExp(Deno.env.get("MOUNT_SCENARIO") ?? "");
 /** Set `MOUNT_SEED` to try other settings without a rotation. */
-const [SEED] = rotatingSeeds("mount faults", [Number(Deno.env.get("MOUNT_SEED") ?? 1)], 1);
+const [SEED] = isRotating ? rotatingSeeds("mount faults", [], 1) : [Number(Deno.env.get("MOUNT_SEED") ?? 1)];
 
 const ignore = await lacksFuse() ||
   await isMissing("strace", { command: "apt-get install strace", version: /^strace/ }) ||
@@ -50,7 +51,8 @@ async function search(python: string, mode: Mode, kind: Fault["kind"], part: num
       call,
       position: calls.slice(0, at + 1).filter((each) => each === call).length,
     })).filter((_, at) => at % PARTS === part);
-    for (const fault of rotating(`${scenario.name} ${random.seed}`, faults, SAMPLED_CALLS)) {
+    const tried = isRotating ? rotating(`${scenario.name} ${random.seed}`, faults, SAMPLED_CALLS) : faults;
+    for (const fault of tried) {
       await trials.trial(scenario, fault);
       count++;
     }
@@ -67,7 +69,7 @@ for (const [age, python] of Object.entries(PYTHONS)) {
     ACCESSES.flatMap((access) => KINDS.map((kind) => ({ journal, access, kind, seed: seeds.word() })))
   );
   const sampled = cases.filter(({ journal }) => (journal === "wal") === (isOldInWalMode === (age === "old")));
-  for (const { kind, seed, ...mode } of isRotating ? rotating(age, sampled, 1) : cases) {
+  for (const { kind, seed, ...mode } of isRotating ? rotating(age, sampled, 1) : inPart(cases)) {
     for (let part = 0; part < PARTS; part++) {
       Deno.test(
         `mount: all copies agree after a fault: ${age} SQLite, ${mode.journal}, ${mode.access}, ${kind}, part ${

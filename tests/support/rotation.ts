@@ -21,7 +21,7 @@ export function inPart<T>(items: readonly T[], part = PART, partCount = PART_COU
 }
 
 /**
- * Returns the counts of a whole matrix, given those of this part. Each part stores its counts in the soak's record,
+ * Returns the counts of a whole matrix, given this part's counts. Each part stores its counts in the soak's record,
  * so only the last part to finish gets a result. A rotating run gets none.
  */
 export function totalOfParts(

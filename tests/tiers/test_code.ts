@@ -1,4 +1,4 @@
-/** Finds what a test needs, from its own code and that of its fixtures. */
+/** Finds what a test needs, from its own code and its fixtures. */
 import { referencesOf } from "../tidy/import_graph.ts";
 import { isTest } from "../tidy/import_rules.ts";
 import type { RepositoryFiles } from "../tidy/repository_files.ts";
@@ -17,9 +17,9 @@ export const PROGRAMS: readonly string[] = [
     "litestream",
   ],
   ...["mariadbd", "minio", "mvn", "mysql", "mysqld", "nginx", "node-newest", "php", "promtool", "python3"],
-  ...["python3.13", "sqlite3", "weed"],
+  ...["python3.13", "sqlite3", "strace", "weed"],
 ];
-/** These names are also those of protocols, so their packages' names are searched instead. */
+/** Protocols have these names too, so their packages' names are searched instead. */
 const MENTIONS: Readonly<Record<string, string>> = { dqlite: "go-dqlite", mysql: "mariadb-client" };
 
 const COMMENT_LINE = /^\s*(\/\/|\/?\*).*$/gm;

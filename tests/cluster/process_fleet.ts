@@ -19,6 +19,8 @@ export interface FleetSetup {
   readonly token?: string;
   /** An additional protocol that every node serves, such as `mysql`. */
   readonly protocol?: string;
+  /** The program that the nodes start with, such as a release's. */
+  readonly program?: string;
   /** Options for every node. */
   readonly extra?: readonly string[];
 }
@@ -65,14 +67,14 @@ export class ProcessFleet implements AsyncDisposable {
 
   /** Starts a cluster that has the fleet's store, but has not joined. */
   async add(name: string, size: number, own: readonly string[] = []): Promise<ProcessCluster> {
-    const { archives, environment = {}, extra = [], protocol, token } = this.#setup;
+    const { archives, environment = {}, extra = [], program, protocol, token } = this.#setup;
     const cluster = await ProcessCluster.empty([
       ...["--exit-with-parent", "--fleet", this.store],
       ...archives ? ["--archive", this.archiveOf(name)] : [],
       ...token === undefined ? [] : ["--token", token],
       ...extra,
       ...own,
-    ]);
+    ], program);
     this.#all.push(cluster);
     this.#byName.set(name, cluster);
     cluster.environment = environment;

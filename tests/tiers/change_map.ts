@@ -98,7 +98,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/server/access/": "clients/teams cluster/access cluster/rotation cluster/tenants cluster/upgrade_teams",
   "net/server/http/": "net/client/ cluster/client_ cluster/monitoring cluster/write_read",
   "net/server/processes/": "cluster/serving_",
-  "net/server/relay/": "clients/fleet cluster/fleet_growth cluster/fleet_listings cluster/relay",
+  "net/server/relay/": "clients/fleet cluster/fleet_growth cluster/fleet_listings cluster/relay releases/",
   "net/server/sessions/": "net/protocols/ dqlite/ isolation/ mysql/ scripts/ cluster/temporary",
   "net/tabular/": "cluster/export_load cluster/tables",
 

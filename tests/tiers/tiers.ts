@@ -42,7 +42,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
     CI,
   ],
   [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
-  [/^tests\/releases\/behavior_test\.ts$/, CI],
+  [/^tests\/releases\/(behavior|fleet_user)_test\.ts$/, CI],
   [/^tests\/scripts\/rebuild_outcomes_test\.ts$/, CI_TOGETHER],
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],

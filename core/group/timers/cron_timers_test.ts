@@ -140,3 +140,16 @@ Deno.test("advance() runs a local database's cron timers at their times", async 
   deepStrictEqual(await db.first("SELECT due_ms - ran_ms AS ms FROM sqlite_walraft_cron"), { ms: 3_600_000 });
   db.close();
 });
+
+Deno.test("a timer in a zone with a misleading abbreviation is deployed with a warning", async () => {
+  using cleanup = new DisposableStack();
+  cleanup.adopt(console.warn, (warn) => void (console.warn = warn));
+  const printed: string[] = [];
+  console.warn = (text) => printed.push(text);
+  const timers = { uk: { cron: "@daily", timeZone: "BST" }, japan: { cron: "@daily", timeZone: "JST" } };
+  const shop = procedures({ uk: () => 1, japan: () => 1 }, { timers });
+  const db = cleanup.adopt(local({ shop }), (each) => each.close());
+  strictEqual((await db.query("SELECT * FROM sqlite_walraft_cron")).rows.length, 2);
+  strictEqual(printed.length, 1);
+  match(printed[0]!, /timer uk runs in the zone BST, which does not have its usual meaning; use a name/);
+});

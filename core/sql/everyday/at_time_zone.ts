@@ -6,7 +6,7 @@ import type { SqlValue } from "../values.ts";
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)? ?(Z|[+-]\d\d:\d\d)?)?$/;
 const OFFSET = /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?/;
 /** `Intl` accepts these abbreviations, but not with their usual meaning: it reads BST as the time in Bangladesh. */
-const MISLEADING_ZONE = /^(?:ACT|ART|AST|BST|ECT|MIT|NST|SST)$/i;
+export const MISLEADING_ZONE: RegExp = /^(?:ACT|ART|AST|BST|ECT|MIT|NST|SST)$/i;
 /** A formatter is slow to create. There are about this many zones. */
 const FORMATS = new RecentMap<string, Intl.DateTimeFormat>(600);
 

@@ -1,6 +1,7 @@
 import { NodeError } from "../../../base/errors.ts";
 import type { Milliseconds } from "../../../base/ids.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { MISLEADING_ZONE } from "../../everyday/at_time_zone.ts";
 import type { SystemTable, SystemTables } from "./built_in.ts";
 import { nextCronTime } from "./cron_times.ts";
 
@@ -70,6 +71,13 @@ export function setCronTimers(
   if (had.length > 0 && wanted.size === 0) tables.close(CRON_TABLE);
   for (const [procedure, schedule] of wanted) {
     const { cron, time_zone: zone } = schedule;
+    // An error would keep a module that is in use from being deployed to new databases.
+    if (MISLEADING_ZONE.test(zone)) {
+      tables.warn(
+        `timer ${procedure} runs in the zone ${zone}, which does not have its usual meaning; ` +
+          "use a name such as Europe/Oslo",
+      );
+    }
     if (had.some((old) => old.procedure === procedure && old.cron === cron && old.time_zone === zone)) {
       continue;
     }

@@ -2,11 +2,12 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { CHANGE_MAP } from "../tiers/change_map.ts";
 import { prefixesOf, testsFor } from "../tiers/changed_tests.ts";
-import { selectFiles } from "../tiers/jobs.ts";
+import { jobsOf, secondsOf, selectFiles } from "../tiers/jobs.ts";
 import { isManual, TestCode } from "../tiers/test_code.ts";
 import { CORE_FILES, isPlacedByCost } from "../tiers/tiers.ts";
 import { isTest } from "./import_rules.ts";
 import { directoryOf, repositoryFiles } from "./repository_files.ts";
+import { testsForChange } from "../tiers/plan.ts";
 
 const files = await repositoryFiles();
 const all = [...files.keys()];
@@ -38,4 +39,17 @@ Deno.test("tidy: tests/tiers/change_map.ts covers every source directory, and na
   const tests = [...selectFiles(all, [], "ci"), ...all.filter(isPlacedByCost)];
   const prefixes = Object.values(CHANGE_MAP).flatMap(prefixesOf);
   deepStrictEqual(prefixes.filter((prefix) => !tests.some((test) => test.startsWith(prefix))), []);
+});
+
+Deno.test("tidy: by the recorded costs, a change to one source directory is checked in 20 minutes on two cores", () => {
+  const FIRST_STEPS_MINUTES = 4;
+  const tests = selectFiles(all, [], "ci");
+  const minutes = sources.map((path) => {
+    const jobs = jobsOf(testsForChange([path], tests, code), "1").filter(({ runs }) => runs !== "background");
+    return [
+      directoryOf(path),
+      FIRST_STEPS_MINUTES + jobs.reduce((sum, job) => sum + secondsOf(job), 0) / 120,
+    ] as const;
+  });
+  deepStrictEqual(minutes.filter(([, each]) => each > 20), []);
 });

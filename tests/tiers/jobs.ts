@@ -7,8 +7,6 @@ import { isTestFile, type Placement, placementOf, SERVING_FILES, SOAK_PARTS, typ
 const FILES_PER_JOB_MIN = 30;
 /** The assumed time of a file that has not been measured. A guess that is too high only starts it early. */
 const UNMEASURED_SECONDS = { together: 1, sharing: 30, alone: 120, background: 120 };
-/** On average, two ordinary jobs leave more than this share of one core idle. */
-const WAITING_LOAD_MAX = 0.45;
 
 export interface Job {
   readonly name: string;
@@ -85,12 +83,6 @@ export function wholeJobsOf(file: string): Job[] {
 export function secondsOf({ name, files, runs }: Job): number {
   const names = files.length === 1 ? [name] : files;
   return names.reduce((sum, each) => sum + (recordedCost(each)?.seconds ?? UNMEASURED_SECONDS[runs]), 0);
-}
-
-/** Whether the job mostly waits for timeouts, so that it can run next to one other job per core. */
-export function mostlyWaits({ name, runs }: Job): boolean {
-  const cost = recordedCost(name);
-  return runs === "alone" && cost !== undefined && cost.cpuSeconds <= WAITING_LOAD_MAX * cost.seconds;
 }
 
 /**

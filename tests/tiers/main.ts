@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { availableParallelism } from "node:os";
 import { relative, resolve } from "node:path";
 import { repositoryFiles } from "../tidy/repository_files.ts";
-import { type Job, mostlyWaits, scheduled, secondsOf, SelectionError } from "./jobs.ts";
+import { type Job, scheduled, secondsOf, SelectionError } from "./jobs.ts";
 import { type Plan, planOf, ROOT, type Selection } from "./plan.ts";
 import { Progress } from "./progress.ts";
 import { recordCpuTimes, recordJobTimes } from "./recorded_times.ts";
@@ -28,8 +28,8 @@ interface Flags extends Omit<Selection, "paths"> {
 
 /**
  * Runs one job per core, and starts none after the time limit. One more worker uses the CPU time that those leave
- * idle while they wait for nodes. It runs the background jobs and then those that mostly wait, because a third busy
- * cluster would starve the others' long statements. In a run as small as the first tier, it takes any job.
+ * idle while they wait for nodes. It runs only background jobs, because a third cluster would starve the others'
+ * long statements, unless it can start the last job of a small run.
  */
 async function runAll(
   jobs: readonly Job[],
@@ -37,10 +37,9 @@ async function runAll(
   minutes: number,
   onPassed: (job: Job) => void,
 ): Promise<JobResult[]> {
+  const foreground = jobs.filter(({ runs }) => runs !== "background");
   const background = jobs.filter(({ runs }) => runs === "background");
-  const waiting = jobs.filter(mostlyWaits);
-  const busy = jobs.filter((job) => !background.includes(job) && !waiting.includes(job));
-  const isSmall = jobs.length <= WORKERS + 1;
+  const spare = jobs.length <= WORKERS + 1 && background.length === 0 ? foreground : background;
   const results: JobResult[] = [];
   const progress = new Progress(jobs, options, console.log);
   const timer = setInterval(() => progress.printTotals(performance.now() / 1_000), PROGRESS_MS);
@@ -55,11 +54,8 @@ async function runAll(
     }
   };
   await Promise.all([
-    ...Array.from(
-      { length: WORKERS },
-      () => work(() => busy.shift() ?? waiting.shift() ?? background.shift()),
-    ),
-    work(() => background.shift() ?? waiting.shift() ?? (isSmall ? busy.shift() : undefined)),
+    ...Array.from({ length: WORKERS }, () => work(() => foreground.shift() ?? background.shift())),
+    work(() => spare.shift()),
   ]);
   clearInterval(timer);
   return results;
@@ -141,9 +137,8 @@ const isDefault = !isLater && paths.length === 0;
 if (isDefault && !flags.record) {
   console.log(`Running the first tier: ${plan.jobs.length} files, in about two minutes on two cores`);
 } else if (isLater) {
-  const busy = jobs.filter((job) => job.runs !== "background" && !mostlyWaits(job));
-  const minutes = busy.reduce((sum, job) => sum + secondsOf(job), 0) / WORKERS / 60;
-  console.log(`Running ${jobs.length} jobs, which should take at least ${Math.ceil(minutes)} minutes`);
+  const minutes = jobs.reduce((sum, job) => sum + secondsOf(job), 0) / WORKERS / 60;
+  console.log(`Running ${jobs.length} jobs, which should take about ${Math.ceil(minutes)} minutes`);
 }
 
 const scratch = await Deno.makeTempDir({ prefix: "walraft-tests-" });

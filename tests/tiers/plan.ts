@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { homedir } from "node:os";
 import { fileURLToPath } from "node:url";
+import { rotating } from "../support/rotation.ts";
 import type { RepositoryFiles } from "../tidy/repository_files.ts";
 import { testsFor } from "./changed_tests.ts";
 import { type Job, jobsOf, selectFiles, SelectionError, servingJobOf, wholeJobsOf } from "./jobs.ts";
@@ -13,6 +14,7 @@ import {
   isTestFile,
   ROLLING_UPGRADE,
   SERVING_FILES,
+  TAKING_TURNS,
   type Tier,
 } from "./tiers.ts";
 
@@ -57,12 +59,23 @@ export function planOf(selection: Selection, files: RepositoryFiles): Plan {
     return { jobs: jobsOf(all.filter(isPlacedByCost)), rotation, omitted: [] };
   }
   const tests = selectFiles(all, paths, since === undefined ? tier : "ci");
-  const selected = since === undefined ? tests : testsForChange(changedSince(since), tests, code);
+  const takesTurns = tier === "ci" && rotation !== undefined && paths.length === 0 && !record;
+  const selected = since !== undefined
+    ? testsForChange(changedSince(since), tests, code)
+    : takesTurns
+    ? inTurn(tests, rotation)
+    : tests;
   return {
     jobs: jobsOf(selected, rotation),
     rotation,
     omitted: tests.filter((test) => !selected.includes(test)),
   };
+}
+
+function inTurn(tests: readonly string[], rotation: string): string[] {
+  const [own] = rotating("turns", TAKING_TURNS, 1, rotation);
+  const waiting = TAKING_TURNS.filter((group) => group !== own).flat();
+  return tests.filter((test) => !waiting.includes(test));
 }
 
 export function testsForChange(

@@ -3,7 +3,7 @@ import { repositoryFiles } from "../tidy/repository_files.ts";
 import { selectFiles } from "./jobs.ts";
 import { planOf, releaseJobs, soakJobs, testsForChange } from "./plan.ts";
 import { PROGRAMS, TestCode } from "./test_code.ts";
-import { CORE_FILES, ROLLING_UPGRADE, SOAK_PARTS } from "./tiers.ts";
+import { CORE_FILES, ROLLING_UPGRADE, SOAK_PARTS, TAKING_TURNS } from "./tiers.ts";
 
 const files = await repositoryFiles();
 const all = [...files.keys()];
@@ -64,4 +64,16 @@ Deno.test("the soak has every file with a matrix or a reduced size", () => {
 
 Deno.test("planOf() rejects paths for a run that must be complete", () => {
   throws(() => planOf({ paths: ["core"], soak: true }, files), /remove the paths/);
+});
+
+Deno.test("only the listed files take turns, and each group gets its turn", () => {
+  const omissions = Array.from(
+    { length: 12 },
+    (_, hash) => planOf({ paths: [], tier: "ci", rotation: `${hash}` }, files).omitted.toSorted().join(),
+  );
+  const expected = TAKING_TURNS.map((own) =>
+    TAKING_TURNS.filter((group) => group !== own).flat().sort().join()
+  );
+  deepStrictEqual(new Set(omissions), new Set(expected));
+  deepStrictEqual(planOf({ paths: [], tier: "ci" }, files).omitted, []);
 });

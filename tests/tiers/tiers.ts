@@ -77,6 +77,31 @@ export const CORE_FILES: readonly string[] = [
   "tests/releases/behavior_test.ts",
 ];
 
+/**
+ * The costliest tests of third-party programs and benchmarks, in groups of similar cost. To stay within 45 minutes,
+ * a rotating run of the whole CI tier includes one group. `--since` and the release check ignore the groups.
+ */
+export const TAKING_TURNS: readonly (readonly string[])[] = [
+  [
+    "tests/clients/console_test.ts",
+    "tests/clients/tutorial_test.ts",
+    "tests/dqlite/go_dqlite_test.ts",
+    "bench/smoke_soak.ts",
+  ],
+  [
+    "tests/build/npm_install_test.ts",
+    "tests/build/containers/containers_soak.ts",
+    "tests/clients/embedded_replica_test.ts",
+    "tests/clients/fleet_test.ts",
+  ],
+  [
+    "tests/clients/teams_test.ts",
+    "tests/build/npm_versions_soak.ts",
+    "tests/clients/mysql_test.ts",
+    "tests/clients/restarts_test.ts",
+  ],
+];
+
 /** The release check runs this file for every release. */
 export const ROLLING_UPGRADE = "tests/cluster/upgrade_rolling_test.ts";
 

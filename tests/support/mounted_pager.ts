@@ -18,7 +18,7 @@ export const WAL_HEADER = Buffer.from(
   "hex",
 );
 
-/** The calls of the connection whose locks `lock` takes, and those of another program. */
+/** The origins of calls by the connection that holds the locks, and by another program. */
 export const PAGER: Origin = { thread: 1, handle: 1, owner: "pager", isProcess: (pid) => pid === 1 };
 export const OTHER: Origin = { thread: 2, handle: 2, owner: "other", isProcess: (pid) => pid === 2 };
 

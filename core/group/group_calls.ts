@@ -32,6 +32,7 @@ import type {
   MountedState,
   MountLease,
   MountRead,
+  MountRecord,
   MountRequest,
   MountStatus,
 } from "../service/mounts.ts";
@@ -161,12 +162,15 @@ export interface GroupMethods extends WriteMethods {
   fleet_describe_moved: { request: NameRange; response: MovedName[] };
   /** Nodes older than version 0.9 lack the mount methods and `clear_mark`. */
   mount_acquire: { request: MountRequest; response: MountLease };
-  mount_renew: { request: { owner: string }; response: null };
+  mount_renew: { request: { owner: string; setAside?: number }; response: null };
   mount_release: { request: { owner: string }; response: null };
   mount_fence: { request: { owner: string; database: string }; response: MountedState };
   mount_read: { request: MountRead; response: Uint8Array };
   mount_commit: { request: MountCommitPart; response: number };
   mount_list: { request: Record<string, never>; response: MountStatus[] };
+  /** Version 0.9 lacks these two. It would ignore the `directory` of a `mount_acquire`. */
+  mount_acquire_directory: { request: MountRequest; response: MountLease };
+  mount_record: { request: { owner: string; record: MountRecord }; response: null };
   clear_mark: { request: { name: string }; response: boolean };
   snapshot_begin: { request: SnapshotRequest; response: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; response: SnapshotPages };

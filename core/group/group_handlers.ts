@@ -233,6 +233,8 @@ function mountHandlers(
   const until = (timeoutMs: Milliseconds): Milliseconds => clock.nowMs() + timeoutMs;
   return {
     mount_acquire: (request, timeoutMs) => mounts.acquire(request, until(timeoutMs)),
+    mount_acquire_directory: (request, timeoutMs) => mounts.acquire(request, until(timeoutMs)),
+    mount_record: ({ owner }, timeoutMs) => mounts.renew(owner, until(timeoutMs)).then(() => null),
     mount_renew: ({ owner }, timeoutMs) => mounts.renew(owner, until(timeoutMs)).then(() => null),
     mount_release: ({ owner }, timeoutMs) => mounts.release(owner, until(timeoutMs)).then(() => null),
     mount_fence: ({ owner, database }, timeoutMs) => mounts.fence(owner, database, until(timeoutMs)),

@@ -4,6 +4,8 @@ import type { MountAdmin, Mounts } from "../service/mounts.ts";
 import { isUnknownCall, type PeerMethod, type PeerMethods } from "./calls/peer_calls.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 
+const DIRECTORY_METHODS: ReadonlySet<PeerMethod> = new Set(["mount_acquire_directory", "mount_record"]);
+
 /** Returns the mount methods of a node, all of which run on the leader. */
 export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
   const { clock } = member.options;
@@ -17,13 +19,19 @@ export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
       return await member.calls.atLeader(method, request, clock.nowMs() + timeoutMs);
     } catch (cause) {
       if (!isUnknownCall(cause)) throw cause;
-      const message = "The leader runs an older version of walraft, which has no mounts; upgrade all nodes";
+      const feature = DIRECTORY_METHODS.has(method) ? "--files" : "mounts";
+      const message =
+        `The leader runs an older version of walraft, which has no ${feature}; upgrade all nodes`;
       throw new NodeError("statement_refused", message, {}, { cause });
     }
   };
   return {
-    acquireMount: (request, timeoutMs) => atLeader("mount_acquire", request, timeoutMs),
-    renewMount: async (owner, timeoutMs) => void await atLeader("mount_renew", { owner }, timeoutMs),
+    acquireMount: (request, timeoutMs) =>
+      atLeader(request.directory ? "mount_acquire_directory" : "mount_acquire", request, timeoutMs),
+    renewMount: async (owner, timeoutMs, setAside) =>
+      void await atLeader("mount_renew", { owner, ...setAside !== undefined && { setAside } }, timeoutMs),
+    recordMount: async (owner, record, timeoutMs) =>
+      void await atLeader("mount_record", { owner, record }, timeoutMs),
     releaseMount: async (owner, timeoutMs) => void await atLeader("mount_release", { owner }, timeoutMs),
     fenceMount: (owner, database, timeoutMs) => atLeader("mount_fence", { owner, database }, timeoutMs),
     readMount: (request, timeoutMs) => atLeader("mount_read", request, timeoutMs),

@@ -538,6 +538,7 @@ export class Node implements NodeService {
 
   acquireMount: Mounts["acquireMount"] = (...given) => this.#mounts.acquireMount(...given);
   renewMount: Mounts["renewMount"] = (...given) => this.#mounts.renewMount(...given);
+  recordMount: Mounts["recordMount"] = (...given) => this.#mounts.recordMount(...given);
   releaseMount: Mounts["releaseMount"] = (...given) => this.#mounts.releaseMount(...given);
   fenceMount: Mounts["fenceMount"] = (...given) => this.#mounts.fenceMount(...given);
   readMount: Mounts["readMount"] = (...given) => this.#mounts.readMount(...given);

@@ -10,13 +10,20 @@ export interface Mounts {
   /**
    * Makes the caller the owner of all of the databases or of none, and marks them as externally written.
    * @throws NodeError `database_mounted` while any of them has another owner
+   * @throws NodeError `statement_refused` if the request differs from the record of one of them
    */
   acquireMount(request: MountRequest, timeoutMs: Milliseconds): Promise<MountLease>;
   /**
    * If this call succeeds before the lease has run out, no other owner starts until `leaseMs` after the call was
    * made. A later success proves nothing, because a new leader may respond before it knows the owners.
+   * @param setAside replaces the number in the owner's `MountRequest`
    */
-  renewMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
+  renewMount(owner: string, timeoutMs: Milliseconds, setAside?: number): Promise<void>;
+  /**
+   * Durably records that the owner's databases belong together, and replaces their earlier record. It writes nothing
+   * if the record is unchanged. The record must name exactly the owner's databases.
+   */
+  recordMount(owner: string, record: MountRecord, timeoutMs: Milliseconds): Promise<void>;
   /** Ends the lease, so that a standby can start immediately. */
   releaseMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
   /**
@@ -41,6 +48,22 @@ export interface MountRequest {
   readonly holder: string;
   /** A missing database is created if `mayCreate` is set, and is otherwise an error. */
   readonly databases: readonly { readonly name: string; readonly mayCreate: boolean }[];
+  /** Set by a mount that replicates its whole directory. It must name exactly the request's databases. */
+  readonly directory?: MountRecord | undefined;
+  /** Whether `directory` may differ from the stored record, which stays unchanged until `recordMount`. */
+  readonly changesRecord?: boolean | undefined;
+  /** The version of the files that the caller has. */
+  readonly position?: number | undefined;
+  /** The number of local files that the caller has set aside. */
+  readonly setAside?: number | undefined;
+}
+
+/** The databases and patterns that together describe a mount's directory. The order of each list is irrelevant. */
+export interface MountRecord {
+  /** The database that stores the ordinary files. */
+  readonly database: string;
+  readonly excludes: readonly string[];
+  readonly named: readonly { readonly path: string; readonly database: string }[];
 }
 
 export interface MountLease {

@@ -15,7 +15,18 @@ export const CLUSTER_HEADER = "walraft-cluster";
 /** In a response, whether the node is the leader: `1` or `0`. */
 export const LEADS_HEADER = "walraft-leads";
 
-export type MountMethod = "nodes" | "acquire" | "renew" | "release" | "fence" | "read" | "commit";
+/** Version 0.9 lacks these methods. It would ignore the `directory` of an `acquire`. */
+export const DIRECTORY_METHODS = ["acquire-directory", "record"] as const;
+
+export type MountMethod =
+  | "nodes"
+  | "acquire"
+  | "renew"
+  | "release"
+  | "fence"
+  | "read"
+  | "commit"
+  | typeof DIRECTORY_METHODS[number];
 
 export interface MountMessage {
   readonly fields: Readonly<Record<string, unknown>>;

@@ -125,6 +125,7 @@ export class FakeNodeService implements NodeService {
 
   acquireMount = noMounts;
   renewMount = noMounts;
+  recordMount = noMounts;
   releaseMount = noMounts;
   fenceMount = noMounts;
   readMount = noMounts;

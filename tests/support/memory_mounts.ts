@@ -10,7 +10,7 @@ import { ManualClock } from "./manual_clock.ts";
 import { MountedPager, PAGE_BYTES } from "./mounted_pager.ts";
 import { MemoryTemporaryDisk } from "./temporary_disk.ts";
 
-type Call = "acquire" | "renew" | "release" | "fence" | "read" | "commit" | "committed";
+type Call = "acquire" | "renew" | "record" | "release" | "fence" | "read" | "commit" | "committed";
 
 /** One database behind `Mounts`, with scripted failures. The simulator runs the same callers on real nodes. */
 export class MemoryMounts implements Mounts {
@@ -65,6 +65,10 @@ export class MemoryMounts implements Mounts {
 
   renewMount() {
     return this.#begin("renew");
+  }
+
+  recordMount() {
+    return this.#begin("record");
   }
 
   releaseMount() {

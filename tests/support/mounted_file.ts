@@ -18,6 +18,7 @@ export function mountsOf(cluster: NodeCluster, id?: number): Mounts {
   return {
     acquireMount: (...given) => cluster.finish(node().acquireMount(...given)),
     renewMount: (...given) => cluster.finish(node().renewMount(...given)),
+    recordMount: (...given) => cluster.finish(node().recordMount(...given)),
     releaseMount: (...given) => cluster.finish(node().releaseMount(...given)),
     fenceMount: (...given) => cluster.finish(node().fenceMount(...given)),
     readMount: (...given) => cluster.finish(node().readMount(...given)),

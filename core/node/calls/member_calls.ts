@@ -285,6 +285,7 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "fleet_moved",
   "fleet_describe_moved",
   "mount_renew",
+  "mount_record",
   "mount_fence",
   "mount_read",
   "mount_list",

@@ -24,7 +24,8 @@ export function connectMounts(options: MountConnectionOptions): Mounts & { close
   return {
     async acquireMount(request, timeoutMs) {
       try {
-        return (await cluster.call("acquire", request, timeoutMs)).fields as unknown as MountLease;
+        const method = request.directory ? "acquire-directory" : "acquire";
+        return (await cluster.call(method, request, timeoutMs)).fields as unknown as MountLease;
       } catch (error) {
         if (!(error instanceof NodeError) || error.code !== "database_moved") throw error;
         const urls = redirectOf(error, options.urls);
@@ -33,7 +34,10 @@ export function connectMounts(options: MountConnectionOptions): Mounts & { close
         throw error;
       }
     },
-    renewMount: async (owner, timeoutMs) => void await cluster.call("renew", { owner }, timeoutMs),
+    renewMount: async (owner, timeoutMs, setAside) =>
+      void await cluster.call("renew", { owner, setAside }, timeoutMs),
+    recordMount: async (owner, record, timeoutMs) =>
+      void await cluster.call("record", { owner, record }, timeoutMs),
     releaseMount: async (owner, timeoutMs) => void await cluster.call("release", { owner }, timeoutMs),
     fenceMount: async (owner, database, timeoutMs) =>
       (await cluster.call("fence", { owner, database }, timeoutMs)).fields as unknown as MountedState,

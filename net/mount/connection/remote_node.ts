@@ -5,6 +5,7 @@ import type { ErrorBody } from "../../common/error_body.ts";
 import {
   CLUSTER_HEADER,
   decodeMessage,
+  DIRECTORY_METHODS,
   LEADS_HEADER,
   MOUNT_PATH,
   MOUNT_TYPE,
@@ -89,7 +90,7 @@ export class RemoteNode {
       if (link.isOpen) this.#idle.push(link);
       const isSuccess = response.status === 200 && response.headers.get("content-type") === MOUNT_TYPE;
       return {
-        result: isSuccess ? decodeMessage(response.body) : this.#errorIn(response),
+        result: isSuccess ? decodeMessage(response.body) : this.#errorIn(method, response),
         clusterId: response.headers.get(CLUSTER_HEADER),
         leads: response.headers.get(LEADS_HEADER) === "1",
       };
@@ -122,7 +123,7 @@ export class RemoteNode {
     return new NodeError(method === "commit" ? "commit_unknown" : "timeout", message);
   }
 
-  #errorIn({ status, body }: LinkResponse): NodeError {
+  #errorIn(method: MountMethod, { status, body }: LinkResponse): NodeError {
     const { origin } = this.url;
     const error = parseError(body);
     if (error === undefined) {
@@ -137,9 +138,10 @@ export class RemoteNode {
     }
     const { code, message, retry, may_have_committed: _, ...details } = error;
     if (code === "not_found") {
+      const feature = DIRECTORY_METHODS.some((each) => each === method) ? "--files" : "mounts";
       return new NodeError(
         code,
-        `${origin} runs an older version of walraft, which has no mounts; upgrade all nodes`,
+        `${origin} runs an older version of walraft, which has no ${feature}; upgrade all nodes`,
       );
     }
     if (Object.hasOwn(ERROR_CODES, code)) return new NodeError(code, message, details);

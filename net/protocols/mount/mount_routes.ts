@@ -1,7 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { MountRequest } from "../../../core/service/mounts.ts";
+import type { MountRecord, MountRequest } from "../../../core/service/mounts.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import {
   CLUSTER_HEADER,
@@ -29,10 +29,24 @@ const isCount = (value: unknown): value is number => Number.isSafeInteger(value)
 const isCounts = (value: unknown): value is number[] => Array.isArray(value) && value.every(isCount);
 const isDatabases = (value: unknown): value is MountRequest["databases"] =>
   Array.isArray(value) && value.every((each) => isText(each?.name) && isFlag(each.mayCreate));
+const isRecord = (value: unknown): value is MountRecord => {
+  const { database, excludes, named } = Object(value);
+  return isText(database) && Array.isArray(excludes) && excludes.every(isText) && Array.isArray(named) &&
+    named.every((each) => isText(each?.path) && isText(each.database));
+};
+const optional = <T>(test: Test<T>) => (value: unknown): value is T | undefined =>
+  value === undefined || test(value);
 
 const OWNER = { owner: isText };
 const DATABASE = { ...OWNER, database: isText };
 const REQUEST = { key: isText, holder: isText, databases: isDatabases };
+const SET_ASIDE = { setAside: optional(isCount) };
+const DIRECTORY = {
+  ...SET_ASIDE,
+  directory: isRecord,
+  changesRecord: optional(isFlag),
+  position: optional(isCount),
+};
 const READ = { ...DATABASE, version: isCount, first: isCount, count: isCount };
 const PART = {
   ...DATABASE,
@@ -52,8 +66,17 @@ const HANDLERS: Readonly<Record<MountMethod, Handler>> = {
   async acquire(node, message, timeoutMs) {
     return encodeMessage(await node.acquireMount(pick(message, REQUEST), timeoutMs));
   },
+  async "acquire-directory"(node, message, timeoutMs) {
+    return encodeMessage(await node.acquireMount(pick(message, { ...REQUEST, ...DIRECTORY }), timeoutMs));
+  },
+  async record(node, message, timeoutMs) {
+    const { owner, record } = pick(message, { ...OWNER, record: isRecord });
+    await node.recordMount(owner, record, timeoutMs);
+    return encodeMessage({});
+  },
   async renew(node, message, timeoutMs) {
-    await node.renewMount(pick(message, OWNER).owner, timeoutMs);
+    const { owner, setAside } = pick(message, { ...OWNER, ...SET_ASIDE });
+    await node.renewMount(owner, timeoutMs, setAside);
     return encodeMessage({});
   },
   async release(node, message, timeoutMs) {
@@ -138,7 +161,7 @@ function pick<T>({ fields }: MountMessage, tests: { readonly [K in keyof T]: Tes
         field,
       });
     }
-    picked[field] = value;
+    if (value !== undefined) picked[field] = value;
   }
   return picked as T;
 }

@@ -26,5 +26,5 @@ Deno.test("MountRoutes: only a valid call for this cluster reaches the node", as
   }
   strictEqual(await statusOf("acquire", { key: "k", holder: "h", databases: [{ name: "a" }] }), 400);
   strictEqual(await statusOf("renew", {}, { [CLUSTER_HEADER]: "ours" }), 200);
-  deepStrictEqual(calls, [["o", 5]]);
+  deepStrictEqual(calls, [["o", 5, undefined]]);
 });

@@ -269,6 +269,10 @@ const CALLS: {
   openPageWriter: ["schema", async (node) => (await node.openPageWriter("shop", MOUNT)).close()],
   acquireMount: ["schema", (node) => node.acquireMount(mountRequest("", "shop"), 1_000)],
   renewMount: ["schema", (node) => node.renewMount(OWNED.owner, 1_000)],
+  recordMount: [
+    "schema",
+    (node) => node.recordMount(OWNED.owner, { database: "shop", excludes: [], named: [] }, 1_000),
+  ],
   releaseMount: ["schema", (node) => node.releaseMount(OWNED.owner, 1_000)],
   fenceMount: ["schema", (node) => node.fenceMount(OWNED.owner, "shop", 1_000)],
   readMount: ["schema", (node) => node.readMount({ ...OWNED, first: 1, count: 1 }, 1_000)],

@@ -119,7 +119,7 @@ const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[]
     asOf: {},
   }]],
   [OWNERS, ["acquireMount"], [{ databases: [{ name: "shop" }] }]],
-  [OWNERS, ["renewMount", "releaseMount", "fenceMount"], ["1.a:shop"]],
+  [OWNERS, ["renewMount", "recordMount", "releaseMount", "fenceMount"], ["1.a:shop"]],
   [OWNERS, ["readMount", "commitMount"], [{ owner: "1.a:shop" }]],
   [ADMINS, ["acquireMount"], [{ databases: [{ name: "shop" }, { name: "unlisted" }] }]],
   [ADMINS, ["commitMount"], [{ owner: "1.a:shop,unlisted", database: "shop" }]],

@@ -121,6 +121,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   openPageWriter: "schema",
   acquireMount: "mount",
   renewMount: "mount",
+  recordMount: "mount",
   releaseMount: "mount",
   fenceMount: "mount",
   readMount: "mount",

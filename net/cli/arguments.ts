@@ -31,17 +31,18 @@ export interface ParsedCommand {
 const SWITCH_VALUE = "[true|false]";
 
 /**
- * Parses a command line. `argv` excludes the program name. Throws UsageError.
+ * Parses a command line. `givenArgv` excludes the program name. Throws UsageError.
  *
  * @param readFile reads a text file; used only for `--config` and for files that hold secrets
  * @returns the text to print if help or the version was requested
  */
 export function parseCommandLine(
-  argv: readonly string[],
+  givenArgv: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
   readFile: (path: string) => string,
   version: string,
 ): ParsedCommand | string {
+  const argv = joinCommandName(givenArgv);
   const printed: string[] = [];
   let found: { command: Command; words: readonly string[]; flags: Record<string, unknown> } | undefined;
   const occurrences: Record<string, string[]> = {};
@@ -49,6 +50,8 @@ export function parseCommandLine(
   // Register only the command that was named, because registering all of them would take most of the parsing
   // time.
   const isNamed = COMMANDS.some(({ name }) => name === argv[0]);
+  const family = describeFamily(argv);
+  if (family !== undefined) return family;
   for (const [heading, commands] of COMMAND_GROUPS) {
     program.commandsGroup(heading);
     for (const command of commands.filter(({ name }) => !isNamed || name === argv[0])) {
@@ -88,6 +91,25 @@ export function parseCommandLine(
     readFile,
   });
   return { command, options: command.read(reader) };
+}
+
+/** Joins the two words of a command such as `files list`, also after `help`. */
+function joinCommandName(argv: readonly string[]): readonly string[] {
+  const at = argv[0] === "help" ? 1 : 0;
+  const joined = `${argv[at]} ${argv[at + 1]}`;
+  return COMMANDS.some(({ name }) => name === joined) ? argv.toSpliced(at, 2, joined) : argv;
+}
+
+/** Returns the help for the first word of commands such as `files list`. Throws UsageError unless help was requested. */
+function describeFamily(argv: readonly string[]): string | undefined {
+  const [first, second] = argv[0] === "help" ? [argv[1], "--help"] : argv;
+  const members = COMMANDS.filter(({ name }) => name.startsWith(`${first} `));
+  if (members.length === 0) return undefined;
+  const width = members.reduce((max, { name }) => Math.max(max, name.length), 0);
+  const list = members.map(({ name, summary }) => `  walraft ${name.padEnd(width)}  ${summary}`).join("\n");
+  if (second === "--help" || second === "-h") return `Commands:\n${list}\n`;
+  const problem = second === undefined ? "Incomplete command" : `Unknown command "${first} ${second}"`;
+  throw new UsageError(`${problem}; use one of these:\n${list}`);
 }
 
 /** Without `--`, walraft would take another program's options for its own. */
@@ -130,7 +152,9 @@ function addCommand(
   occurrences: Record<string, string[]>,
   onFound: (words: readonly string[], flags: Record<string, unknown>) => void,
 ): void {
-  const command = program.command(definition.name).summary(definition.summary).usage(usageOf(definition));
+  // Commander would take the second word of a name for an argument.
+  const command = program.createCommand(definition.name).copyInheritedSettings(program);
+  program.addCommand(command.summary(definition.summary).usage(usageOf(definition)));
   command.description(`${definition.summary.replace(/^./, (letter) => letter.toUpperCase())}.`);
   command.addHelpText("after", helpFooter(definition));
   // Arguments are declared optional because Commander cannot handle an optional URL before a required argument.

@@ -11,6 +11,7 @@ export type Arguments = readonly {
 }[];
 
 export interface Command<Options = unknown> {
+  /** One word, or two for related commands that differ in their arguments and options, as in `files list`. */
   readonly name: string;
   readonly summary: string;
   /**

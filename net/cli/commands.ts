@@ -22,6 +22,7 @@ import type { Command } from "./command.ts";
 import { DEMO } from "./demo/demo.ts";
 import { DEV } from "./dev/dev.ts";
 import { DIFF } from "./diff/diff.ts";
+import { FILES } from "./files/files.ts";
 import { FLEET } from "./fleet/fleet.ts";
 import { MOVE } from "./fleet/move.ts";
 import { ALERTS } from "./monitoring/alerts.ts";
@@ -48,7 +49,7 @@ import { VERSION } from "./version.ts";
 export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
   ["Running nodes:", [SERVE, DEV, CLUSTER, DEMO]],
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
-  ["Running SQLite applications:", [MOUNT]],
+  ["Running SQLite applications:", [MOUNT, ...FILES]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],

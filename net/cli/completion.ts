@@ -27,9 +27,28 @@ export function completionCommand(commands: () => readonly Command[]): Command {
       throw new UsageError(`Cannot generate completions for "${shell}": specify bash, zsh or fish`);
     },
     run(shell, { output }) {
-      output.stdout(SCRIPTS[shell](commands()));
+      output.stdout(SCRIPTS[shell](byFirstWord(commands())));
       return Promise.resolve(EXIT.ok);
     },
+  });
+}
+
+/** The part of a command that completion uses. */
+type Completed = Pick<Command, "name" | "summary" | "args" | "options">;
+
+/** Merges commands such as `files list` and `files extract` into one, whose first argument is the second word. */
+function byFirstWord(commands: readonly Command[]): Completed[] {
+  return [...Map.groupBy(commands, ({ name }) => name.split(" ")[0]!)].map(([name, members]) => {
+    if (members[0]!.name === name) return members[0]!;
+    const choices = members.map((each) => each.name.slice(name.length + 1));
+    const options = new Map(members.flatMap((each) => each.options).map((spec) => [spec.name, spec]));
+    const summary = `${choices.join(", ")} ${name}`;
+    return {
+      name,
+      summary,
+      args: [{ name: "<action>", help: summary, choices }],
+      options: [...options.values()],
+    };
   });
 }
 
@@ -40,7 +59,7 @@ interface Flag {
   readonly choices: readonly string[];
 }
 
-function flagsOf({ options }: Command): Flag[] {
+function flagsOf({ options }: Completed): Flag[] {
   const flags = options.filter(({ isHidden }) => isHidden !== true).map((spec) => ({
     name: (durationAlias(spec) ?? spec).name,
     help: spec.help,
@@ -55,7 +74,7 @@ function flagsOf({ options }: Command): Flag[] {
  * word and the current word. The command name is empty while the user is still typing it. The code stores the
  * candidates in `found`. If there are no candidates, the shell completes file names.
  */
-function candidates(commands: readonly Command[]): string {
+function candidates(commands: readonly Completed[]): string {
   const names = commands.map(({ name }) => name).join(" ");
   const cases = commands.flatMap((each) => {
     const flags = flagsOf(each);
@@ -75,7 +94,7 @@ function candidates(commands: readonly Command[]): string {
   return `  case "$name:$previous:$current" in\n${lines.map((line) => `    ${line}\n`).join("")}  esac`;
 }
 
-function bashScript(commands: readonly Command[]): string {
+function bashScript(commands: readonly Completed[]): string {
   return `_walraft() {
   local name="" previous="\${COMP_WORDS[COMP_CWORD-1]}" current="\${COMP_WORDS[COMP_CWORD]}" found=""
   if [ "$COMP_CWORD" -gt 1 ]; then name="\${COMP_WORDS[1]}"; fi
@@ -86,7 +105,7 @@ complete -o default -F _walraft walraft
 `;
 }
 
-function zshScript(commands: readonly Command[]): string {
+function zshScript(commands: readonly Completed[]): string {
   return `_walraft() {
   local name="" previous="\${words[CURRENT-1]}" current="\${words[CURRENT]}" found=""
   if (( CURRENT > 2 )); then name="\${words[2]}"; fi
@@ -97,7 +116,7 @@ compdef _walraft walraft
 `;
 }
 
-function fishScript(commands: readonly Command[]): string {
+function fishScript(commands: readonly Completed[]): string {
   const quote = (text: string): string => `'${text.replace(/['\\]/g, "\\$&")}'`;
   const lines = commands.flatMap((each) => {
     const within = `-n '__walraft_command ${each.name}'`;

@@ -215,7 +215,7 @@ Deno.test("bash completes commands, flags and choices", async () => {
 
 Deno.test("the zsh and fish completion scripts cover every command", async () => {
   const [zsh, fish] = [await runCommand("completion", "zsh"), await runCommand("completion", "fish")];
-  for (const { name } of COMMANDS) {
+  for (const name of COMMANDS.map((command) => command.name.split(" ")[0])) {
     assert.ok(zsh.out.includes(` ${name}:*:-*) `) && fish.out.includes(` -a ${name} -d `), name);
   }
   assertRejected(/specify bash, zsh or fish/, "completion csh");

@@ -80,7 +80,7 @@ const COMMAND_GROUP = /^(.+):\n((?: {2}[a-z].*\n)+)\n/gm;
 
 function linkedGroup([, heading = "", lines = ""]: RegExpExecArray): string[] {
   const names = COMMANDS.map(({ name }) => name).filter((name) => new RegExp(`^  ${name} `, "m").test(lines));
-  return [heading, names.map((name) => `[${name}](#${name})`).join(", ")];
+  return [heading, names.map((name) => `[${name}](#${name.replace(" ", "-")})`).join(", ")];
 }
 
 /** Matches one option with its wrapped description. */

@@ -46,6 +46,11 @@ export const PEER_FEATURES = {
     since: 12,
     downgrade: "The node ignores mount leases, and writes to externally written databases.",
   },
+  mount_records: {
+    since: 13,
+    downgrade:
+      "While the node leads, it rejects mounts with --files, and accepts their databases without it.",
+  },
 } as const satisfies Record<string, Row>;
 
 export type PeerFeature = keyof typeof PEER_FEATURES;

@@ -33,6 +33,7 @@ import type {
   MountLease,
   MountRead,
   MountRecord,
+  MountReport,
   MountRequest,
   MountStatus,
 } from "../service/mounts.ts";
@@ -162,7 +163,7 @@ export interface GroupMethods extends WriteMethods {
   fleet_describe_moved: { request: NameRange; response: MovedName[] };
   /** Nodes older than version 0.9 lack the mount methods and `clear_mark`. */
   mount_acquire: { request: MountRequest; response: MountLease };
-  mount_renew: { request: { owner: string; setAside?: number }; response: null };
+  mount_renew: { request: { owner: string; report?: MountReport }; response: null };
   mount_release: { request: { owner: string }; response: null };
   mount_fence: { request: { owner: string; database: string }; response: MountedState };
   mount_read: { request: MountRead; response: Uint8Array };

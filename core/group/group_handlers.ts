@@ -234,8 +234,10 @@ function mountHandlers(
   return {
     mount_acquire: (request, timeoutMs) => mounts.acquire(request, until(timeoutMs)),
     mount_acquire_directory: (request, timeoutMs) => mounts.acquire(request, until(timeoutMs)),
-    mount_record: ({ owner }, timeoutMs) => mounts.renew(owner, until(timeoutMs)).then(() => null),
-    mount_renew: ({ owner }, timeoutMs) => mounts.renew(owner, until(timeoutMs)).then(() => null),
+    mount_record: ({ owner, record }, timeoutMs) =>
+      mounts.record(owner, record, until(timeoutMs)).then(() => null),
+    mount_renew: ({ owner, report }, timeoutMs) =>
+      mounts.renew(owner, until(timeoutMs), report).then(() => null),
     mount_release: ({ owner }, timeoutMs) => mounts.release(owner, until(timeoutMs)).then(() => null),
     mount_fence: ({ owner, database }, timeoutMs) => mounts.fence(owner, database, until(timeoutMs)),
     mount_read: (request, timeoutMs) => mounts.read(request, until(timeoutMs)),

@@ -28,8 +28,8 @@ export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
   return {
     acquireMount: (request, timeoutMs) =>
       atLeader(request.directory ? "mount_acquire_directory" : "mount_acquire", request, timeoutMs),
-    renewMount: async (owner, timeoutMs, setAside) =>
-      void await atLeader("mount_renew", { owner, ...setAside !== undefined && { setAside } }, timeoutMs),
+    renewMount: async (owner, timeoutMs, report) =>
+      void await atLeader("mount_renew", { owner, ...report && { report } }, timeoutMs),
     recordMount: async (owner, record, timeoutMs) =>
       void await atLeader("mount_record", { owner, record }, timeoutMs),
     releaseMount: async (owner, timeoutMs) => void await atLeader("mount_release", { owner }, timeoutMs),

@@ -4,6 +4,7 @@ import type { SqlPool } from "../executor/pool/pool.ts";
 import type { Group } from "../group/group.ts";
 import type { StageTotals } from "../group/writes/commit_queue.ts";
 import { fleetMetrics } from "./fleet/fleet_health.ts";
+import { mountMetrics } from "./mount_metrics.ts";
 import type { NodeRuntime } from "./node_runtime.ts";
 import type { Metric } from "../service/cluster.ts";
 import type { TransactionCounts } from "../service/sql.ts";
@@ -88,7 +89,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
     ...healthMetrics(runtime),
     ...storageMetrics(group),
-    mountMetric(group),
+    ...mountMetrics(group.mounts.list()),
     ...resourceMetrics(runtime),
     ...latencyMetrics(runtime),
     ...consumerMetrics(group),
@@ -406,10 +407,4 @@ function writeMetrics(stages: StageTotals): Metric[] {
       counter(`write_${name}_seconds_total`, `Time that writes spent ${help}`, stages[total] / 1_000)
     ),
   ];
-}
-
-function mountMetric({ mounts }: Group): Metric {
-  const help = "1 for each mounted database, with the labels database and owner; only on the leader";
-  const labels = mounts.list().map(({ database, holder }) => ({ database, owner: holder }));
-  return { ...gauge("mount_owner", help, 1), labels };
 }

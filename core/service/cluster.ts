@@ -189,8 +189,8 @@ export interface Metric {
   readonly value: number;
   /** A histogram's cumulative counts. The last bound is Infinity. */
   readonly buckets?: readonly (readonly [bound: number, count: number])[];
-  /** If set, the metric has one sample of `value` for each set of labels. */
-  readonly labels?: readonly Readonly<Record<string, string>>[];
+  /** If set, the metric has these samples instead of `value`. */
+  readonly samples?: readonly { readonly labels: Readonly<Record<string, string>>; readonly value: number }[];
 }
 
 /**

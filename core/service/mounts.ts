@@ -16,9 +16,9 @@ export interface Mounts {
   /**
    * If this call succeeds before the lease has run out, no other owner starts until `leaseMs` after the call was
    * made. A later success proves nothing, because a new leader may respond before it knows the owners.
-   * @param setAside replaces the number in the owner's `MountRequest`
+   * @param report replaces the owner's earlier report
    */
-  renewMount(owner: string, timeoutMs: Milliseconds, setAside?: number): Promise<void>;
+  renewMount(owner: string, timeoutMs: Milliseconds, report?: MountReport): Promise<void>;
   /**
    * Durably records that the owner's databases belong together, and replaces their earlier record. It writes nothing
    * if the record is unchanged. The record must name exactly the owner's databases.
@@ -41,7 +41,15 @@ export interface Mounts {
   commitMount(part: MountCommitPart, timeoutMs: Milliseconds): Promise<number>;
 }
 
-export interface MountRequest {
+/** The state of a mount that replicates its whole directory, for `status` and the metrics. */
+export interface MountReport {
+  /** The version of the files that the mount has. */
+  readonly position?: number | undefined;
+  /** The number of local files that the mount has set aside. */
+  readonly setAside?: number | undefined;
+}
+
+export interface MountRequest extends MountReport {
   /** A random string. A retry with the same key returns the same lease, unless that lease has ended. */
   readonly key: string;
   /** The name under which errors and `status` show the owner. */
@@ -52,10 +60,6 @@ export interface MountRequest {
   readonly directory?: MountRecord | undefined;
   /** Whether `directory` may differ from the stored record, which stays unchanged until `recordMount`. */
   readonly changesRecord?: boolean | undefined;
-  /** The version of the files that the caller has. */
-  readonly position?: number | undefined;
-  /** The number of local files that the caller has set aside. */
-  readonly setAside?: number | undefined;
 }
 
 /** The databases and patterns that together describe a mount's directory. The order of each list is irrelevant. */
@@ -113,13 +117,25 @@ export interface MountCommitPart {
 
 export interface MountAdmin {
   /**
-   * Lets the server write to a database that a mount has marked as externally written.
+   * Lets the server write to a database that a mount has marked as externally written. If its mount's files'
+   * database was dropped, this also deletes its record.
    * @returns whether the database was marked
    */
   clearMark(name: string, timeoutMs: Milliseconds): Promise<boolean>;
 }
 
-export interface MountStatus {
+/** A mounted database and its owner's report. A leader of version 0.9 sets only `database` and `holder`. */
+export interface MountStatus extends MountReport {
   readonly database: string;
   readonly holder: string;
+  /** Absent if there are none. */
+  readonly standbys?: readonly StandbyStatus[];
+  /** Set if the size quota has recently rejected a commit. */
+  readonly isAtQuota?: true;
+}
+
+export interface StandbyStatus extends MountReport {
+  readonly holder: string;
+  /** The time from its first poll to its last, with the current owner and leader. */
+  readonly waitedMs: Milliseconds;
 }

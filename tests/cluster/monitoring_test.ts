@@ -66,6 +66,7 @@ const CASES: readonly (readonly [name: string, metric: string, values: string, a
   ["a stuck move", "walraft_fleet_paused_databases", "1+0x120", "WalraftFleetMoveStuck"],
   ["one brief pause", "walraft_fleet_paused_databases", "0+0x5 1 0+0x115"],
   ["a lost database", "walraft_fleet_lost_databases", "1+0x120", "WalraftFleetDatabaseLost"],
+  ["a mount at its quota", "walraft_mount_at_quota", "0+0x5 1+0x4 0+0x110", "WalraftMountAtQuota"],
   ["deliberate errors", "walraft_procedure_calls_failed_total", "0+9x120"],
 ];
 
@@ -94,6 +95,27 @@ Deno.test("one cluster's leader does not hide that another cluster has none", { 
       expr: 'max by (alertname, fleet_cluster) (ALERTS{alertstate="firing"})',
       eval_time: "5m",
       exp_samples: [{ labels: '{alertname="WalraftNoLeader",fleet_cluster="b"}', value: 1 }],
+    }],
+  }]);
+});
+
+Deno.test("the standby alert ignores elections and a lone mount's restart", { ignore }, async () => {
+  const samples = [
+    ["lost", "a", "0+60x5 stale"],
+    ["elected", "a", "0+60x5 stale"],
+    ["elected", "b", "_x7 0+60x30"],
+    ["restarted", "a", "_x3 9 stale"],
+  ];
+  await testRules([{
+    interval: "1m",
+    input_series: samples.map(([database, instance, values]) => ({
+      series: `walraft_mount_standby_seconds{job="walraft",instance="${instance}",database="${database}"}`,
+      values,
+    })),
+    promql_expr_test: [{
+      expr: 'max by (alertname, database) (max_over_time(ALERTS{alertstate="firing"}[30m]))',
+      eval_time: "30m",
+      exp_samples: [{ labels: '{alertname="WalraftMountStandbyLost",database="lost"}', value: 1 }],
     }],
   }]);
 });

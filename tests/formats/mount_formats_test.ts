@@ -1,7 +1,9 @@
-/** Golden files for the mount protocol, the peer calls that carry it, the lease table and the mark. */
+/** Golden files for the mount protocol, the peer calls that carry it, the tables of leases and records, and the mark. */
 import { deepEqual, equal } from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { ownerId } from "../../core/base/names/mount_owner.ts";
 import { saveLeases } from "../../core/group/mounts/lease_table.ts";
+import { encodeRecord, saveRecords } from "../../core/group/mounts/record_table.ts";
 import { encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import { mountCalls } from "../../core/node/mount_calls.ts";
 import { emptyDatabasePage } from "../../core/pages/database_header.ts";
@@ -10,6 +12,7 @@ import { encodeMessage } from "../../net/common/mount_messages.ts";
 import { TRANSIENT_TABLES } from "../../net/common/transient_tables.ts";
 import { MountRoutes } from "../../net/protocols/mount/mount_routes.ts";
 import { appFixture, bodyBytes, request } from "../support/http_fixture.ts";
+import { directoryRequest, RECORD } from "../support/mounted_file.ts";
 
 const OWNED = { owner: "2.ab:shop", database: "shop" };
 const STATE = { fence: "2.1", version: 7, pageSize: 512, pageCount: 3 };
@@ -28,11 +31,18 @@ const CALLS: Record<string, readonly [object, unknown]> = {
   commit: [{ ...OWNED, ...STATE, number: 0, isLast: false, pageNumbers: [2] }, 7],
 };
 
+const REPORT = { position: 5, setAside: 2 };
+const DIRECTORY_CALLS: typeof CALLS = {
+  "acquire-directory": [{ ...directoryRequest("web1"), changesRecord: true, ...REPORT }, CALLS.acquire![1]],
+  record: [{ owner: OWNED.owner, record: RECORD }, null],
+  renew: [{ owner: OWNED.owner, ...REPORT }, null],
+};
+
 async function exchange(method: string, body: Uint8Array, type = "application/vnd.walraft.mount") {
   const peerCalls: string[] = [];
   const atLeader = (name: string, fields: never, timeoutMs: number): unknown => {
     peerCalls.push(`${name} ${encodeRequest(fields, timeoutMs, true).toHex()}`);
-    return CALLS[method]![1];
+    return (CALLS[method] ?? DIRECTORY_CALLS[method])![1];
   };
   const calls = mountCalls(
     { calls: { atLeader }, ticker: { watch() {} }, options: { clock: { nowMs: () => 0 } } } as never,
@@ -59,6 +69,21 @@ Deno.test("the formats of mounts match v12/mount.json", async () => {
   deepEqual(formats, JSON.parse(Deno.readTextFileSync(new URL("v12/mount.json", import.meta.url))));
 });
 
+Deno.test("the formats of mounts with --files match v13/mount_record.json", async () => {
+  const header = emptyDatabasePage(512).fill(1, 18, 20).subarray(0, 100);
+  addMark(header, "withFiles");
+  const formats: Record<string, unknown> = {
+    markedHeader: header.toHex(),
+    recordTable: saveRecords([])[0]!.sql.replace(/\s+/g, " "),
+    storedRecord: encodeRecord({ ...RECORD, excludes: RECORD.excludes.toReversed() }),
+    owner: ownerId("2.ab", ["files", "shop"], true),
+  };
+  for (const [method, [fields]] of Object.entries(DIRECTORY_CALLS)) {
+    formats[method] = await exchange(method, encodeMessage({ ...fields, timeoutMs: 900 })[0]!);
+  }
+  deepEqual(formats, JSON.parse(Deno.readTextFileSync(new URL("v13/mount_record.json", import.meta.url))));
+});
+
 Deno.test("a malformed mount call is rejected", async () => {
   const valid = encodeMessage({ ...OWNED, timeoutMs: 900 })[0]!;
   for (
@@ -72,6 +97,15 @@ Deno.test("a malformed mount call is rejected", async () => {
     equal((await exchange("fence", body)).status, 400);
   }
   equal((await exchange("acquire", valid)).status, 400);
+  for (
+    const wrong of [null, { ...RECORD, excludes: [1] }, { ...RECORD, named: [null] }, {
+      ...RECORD,
+      database: 1,
+    }]
+  ) {
+    const body = encodeMessage({ ...directoryRequest("web1"), directory: wrong, timeoutMs: 900 })[0]!;
+    equal((await exchange("acquire-directory", body)).status, 400);
+  }
   equal((await exchange("fence", valid, "text/plain")).status, 415);
   equal((await exchange("unknown", valid)).status, 404);
 });

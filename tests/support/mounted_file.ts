@@ -2,14 +2,44 @@
 import { ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
+import { databasesIn } from "../../core/group/mounts/record_table.ts";
 import { pageSizeOf } from "../../core/pages/database_header.ts";
-import type { MountCommitPart, MountedState, MountRequest, Mounts } from "../../core/service/mounts.ts";
+import type {
+  MountCommitPart,
+  MountedState,
+  MountRecord,
+  MountRequest,
+  Mounts,
+} from "../../core/service/mounts.ts";
 import type { NodeCluster } from "./node_cluster.ts";
 
 export const CALL_MS = 5_000;
 
 export function mountRequest(holder: string, ...names: string[]): MountRequest {
   return { key: `key of ${holder}`, holder, databases: names.map((name) => ({ name, mayCreate: true })) };
+}
+
+/** The options `--replicate data.db=shop --files files --exclude '*.log' --exclude /cache`. */
+export const RECORD: MountRecord = {
+  database: "files",
+  excludes: ["*.log", "/cache"],
+  named: [{ path: "data.db", database: "shop" }],
+};
+
+export function directoryRequest(holder: string, directory = RECORD): MountRequest {
+  return { ...mountRequest(holder, ...databasesIn(directory)), directory };
+}
+
+/** Starts a mount with `RECORD`, whose two databases each get a table `t`. */
+export async function mountDirectory(mounts: Mounts): Promise<Record<"shop" | "files", MountedFile>> {
+  const { owner } = await mounts.acquireMount(directoryRequest("web1"), CALL_MS);
+  await mounts.recordMount(owner, RECORD, CALL_MS);
+  const [shop, files] = [new MountedFile(mounts, owner, "shop"), new MountedFile(mounts, owner, "files")];
+  for (const file of [files, shop]) {
+    file.bytes = await file.download();
+    if (file.bytes.length === 0) await file.commit("CREATE TABLE t (x)");
+  }
+  return { shop, files };
 }
 
 /** Returns a node's mount calls, each of which advances the clock until it ends. The default node is the leader. */

@@ -74,4 +74,8 @@ export const PROTOCOL_LIMITS = {
   mountLeaseMs: 10_000,
   /** Maximum number of databases per `walraft mount`, all of which are checked before the lease begins. */
   mountDatabasesMax: 64,
+  /** Maximum size of the paths and patterns of `walraft mount --files`, which a standby sends with each poll. */
+  mountRecordBytesMax: 32 * KIB,
+  /** Maximum number of standbys that `status` and the metrics list for a mounted database. Further ones still work. */
+  mountStandbysMax: 16,
 } as const;

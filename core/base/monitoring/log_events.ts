@@ -133,6 +133,7 @@ const DATABASES = {
   branch_not_copied: ["warn", "Copying a branch failed. The node retries."],
   mount_started: ["info", "`walraft mount` became the owner of its databases."],
   mount_ended: ["info", "A mount's lease was released, expired, was canceled or could not be stored."],
+  mount_recorded: ["info", "The databases or patterns of a mount with `--files` were recorded or changed."],
   database_unmarked: ["info", "An administrator allowed SQL writes to an externally written database."],
   indexes_rebuilt: [
     "info",

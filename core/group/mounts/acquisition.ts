@@ -8,12 +8,14 @@ import { requireValidName } from "../database_name.ts";
 import type { Lease, Leases } from "./leases.ts";
 import { LockedDatabase } from "./locked_database.ts";
 import type { MountDeps } from "./mount_deps.ts";
+import { checkRecord, lacksDirectory } from "./record_checks.ts";
+import type { Records } from "./records.ts";
 
 /** A key or a holder is stored with the lease, and the holder is printed on terminals. */
 const LABEL = /^\P{Cc}{1,256}$/u;
 
 /** @throws NodeError `bad_request` */
-export function checkRequest({ key, holder, databases }: MountRequest): void {
+export function checkRequest({ key, holder, databases, directory }: MountRequest): void {
   const invalid = (reason: string): NodeError => new NodeError("bad_request", `Cannot mount: ${reason}`);
   const names = databases.map(({ name }) => name);
   if (!LABEL.test(key) || !LABEL.test(holder)) {
@@ -31,21 +33,28 @@ export function checkRequest({ key, holder, databases }: MountRequest): void {
     }
     if (names.indexOf(name) < at) throw invalid(`the database ${name} is listed twice`);
   }
+  if (directory !== undefined) checkRecord(directory, names);
 }
 
 /** Returns the request's earlier lease, or grants a new one. Every check precedes the first creation or mark. */
 export async function acquire(
   deps: MountDeps,
   leases: Leases,
-  { key, holder, databases }: MountRequest,
+  records: Records,
+  request: MountRequest,
   deadlineMs: Milliseconds,
 ): Promise<Lease> {
+  const { key, holder, databases, directory } = request;
   const { random, store, versions, writes } = deps;
   const names = databases.map(({ name }) => name).sort();
   const earlier = leases.of(names[0]!);
   const isRetry = earlier?.key === key && [...earlier.databases.keys()].join() === names.join();
   if (isRetry && earlier.end === undefined) return earlier;
-  const rejection = versions.rejection("mounts", "mounts", { ignoresUnknown: leases.wereUsed });
+  // A standby with the wrong options must fail now, and not when it is needed.
+  await records.check(request);
+  const rejection = versions.rejection("mounts", "mounts", { ignoresUnknown: leases.wereUsed }) ??
+    (directory &&
+      versions.rejection("mount_records", "mounts with --files", { ignoresUnknown: records.areInUse }));
   if (rejection !== undefined) throw new NodeError("statement_refused", `Cannot mount: ${rejection}`);
   const missing = databases.filter(({ name, mayCreate }) => mayCreate && store.findAtTip(name) === undefined)
     .map(({ name }) => name);
@@ -58,19 +67,32 @@ export async function acquire(
   };
   try {
     for (const name of names) if (!missing.includes(name)) await lock(name);
+    // Another owner may have come and gone while this request waited for the locks.
+    const obsolete = await records.check(request);
+    if (directory === undefined) await requireNoFiles(locks);
+    if (obsolete.length > 0) await records.remove(obsolete, deadlineMs);
     for (const name of missing) {
       await writes.catalog.create(name, false, deadlineMs);
       await lock(name);
     }
     // The marks come first. They reject SQL writes while a new leader is still reading the leases.
-    await Promise.all(locks.map((each) => each.setMark(true)));
+    await Promise.all(
+      locks.map(async (each) =>
+        each.setMark(records.has(each.database.name) ? "withFiles" : await each.mark() ?? "alone")
+      ),
+    );
     for (const each of locks) each.requireLock();
     requireFree(leases, names);
-    const owner = ownerId(`${leases.term}.${random.bytes(16).toHex()}`, names);
+    const owner = ownerId(`${leases.term}.${random.bytes(16).toHex()}`, names, directory !== undefined);
     return await leases.grant(owner, key, holder, deadlineMs);
   } finally {
     for (const each of locks) each.close();
   }
+}
+
+/** A record belongs to a name in one cluster, whereas the mark also follows the data into branches and backups. */
+async function requireNoFiles(locks: readonly LockedDatabase[]): Promise<void> {
+  for (const each of locks) if (await each.mark() === "withFiles") throw lacksDirectory(each.database.name);
 }
 
 function requireFree(leases: Leases, names: readonly string[]): void {

@@ -9,8 +9,12 @@ import type { MountCommitPart, MountedState, MountRead } from "../../service/mou
 import { rejected } from "../writes/outside_pages.ts";
 import type { MountDeps } from "./mount_deps.ts";
 import { checkHeader, checkPages } from "./part_checks.ts";
+import { Standbys } from "./standbys.ts";
 import { readFirstPage, readStoredPages } from "./stored_state.ts";
 import { StreamedCommit } from "./streamed_commit.ts";
+
+/** How long a database counts as being at its quota after a rejected commit. It outlasts several metric scrapes. */
+const AT_QUOTA_MS = 300_000;
 
 interface Leadership {
   readonly term: Term;
@@ -23,10 +27,12 @@ export class LeasedDatabase {
   commit: StreamedCommit | undefined;
   /** When the last transaction began or ended. */
   stateSinceMs: Milliseconds;
+  readonly standbys = new Standbys();
   readonly #deps: MountDeps;
   readonly #name: string;
   readonly #leadership: Leadership;
   #fenceCount = 0;
+  #quotaRejectedMs: Milliseconds = -Infinity;
   /** The only fence that may commit. While it is set, no earlier commit has an unknown outcome. */
   #fence: string | undefined;
   /** The committed header, or undefined if the database was never written. It is valid while there is a fence. */
@@ -37,6 +43,10 @@ export class LeasedDatabase {
     this.#name = name;
     this.#leadership = leadership;
     this.stateSinceMs = deps.clock.nowMs();
+  }
+
+  get isAtQuota(): boolean {
+    return this.#deps.clock.nowMs() < this.#quotaRejectedMs + AT_QUOTA_MS;
   }
 
   /** Ensures that nothing more is proposed with any existing fence. */
@@ -111,6 +121,9 @@ export class LeasedDatabase {
       return version;
     } catch (error) {
       if (part.fence === this.#fence) this.dropFence();
+      if (error instanceof NodeError && error.code === "database_full") {
+        this.#quotaRejectedMs = this.#deps.clock.nowMs();
+      }
       throw error;
     }
   }

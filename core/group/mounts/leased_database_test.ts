@@ -158,6 +158,29 @@ Deno.test("quotas limit a mount's growth and its commits per second", async () =
   await cluster.close();
 });
 
+Deno.test("over a quota or on a full disk, a mount can delete data and reuse its pages", async () => {
+  const insert = "INSERT INTO t VALUES (randomblob(100000))";
+  for (const code of ["database_full", "disk_full"]) {
+    const cluster = await NodeCluster.start(1, { checkpointBytes: 1e9, logBytesMax: 16 * 2 ** 20 });
+    const file = await MountedFile.open(mountsOf(cluster));
+    await file.commit(`PRAGMA secure_delete = OFF; CREATE TABLE t (x); ${insert}; ${insert}`);
+    const { disk } = cluster.member(1);
+    const quota = "'main' AS database, 8192 AS size_bytes, 0 AS writes_per_second, 0 AS executor_percent";
+    if (code === "disk_full") disk.capacityBytes = disk.usedBytes + 500_000;
+    else await cluster.execute(`CREATE TABLE quotas AS SELECT ${quota}`, "_walraft");
+    await rejects(async () => {
+      for (let count = 0; count < 20; count++) await file.commit(insert);
+    }, { code });
+    await file.release();
+    const successor = await MountedFile.open(mountsOf(cluster), "main", "web2");
+    await successor.commit("PRAGMA secure_delete = OFF; DELETE FROM t WHERE rowid < 3");
+    await cluster.advance(3_000, 50);
+    await successor.commit("INSERT INTO t VALUES (randomblob(20000))", 16_384);
+    await successor.assertStored();
+    await cluster.close();
+  }
+});
+
 Deno.test("an invalid commit or read is rejected with its cause, and changes nothing", async () => {
   const { cluster, file } = await start(1);
   const [valid] = file.partsFor("INSERT INTO t VALUES (1)");

@@ -4,6 +4,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { databasesOf } from "../../base/names/mount_owner.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
+import type { MountReport } from "../../service/mounts.ts";
 import type { Statement } from "../../sql/values.ts";
 import { stoppedLeading } from "../writes/leader_log.ts";
 import { deleteLease, type LeaseRow, saveLeases, selectLeases } from "./lease_table.ts";
@@ -28,6 +29,7 @@ export interface Lease {
   /** When the row is deleted. Until that commits, even an ended lease excludes other owners. */
   untilMs: Milliseconds;
   end: EndReason | undefined;
+  report?: MountReport;
 }
 
 /** The leases during one term of this node's leadership. The table is read once, and then follows this object. */
@@ -175,12 +177,20 @@ export class Leases {
     return this.#all.size === 0 ? [] : saveLeases([...this.#all].map(toRow), this.#scopeOf(upload));
   }
 
+  /** Writes other settings, unless the lease ends first. The write therefore precedes the next owner's start. */
+  writeFor(lease: Lease, statements: readonly Statement[], deadlineMs: Milliseconds): Promise<void> {
+    return this.#write(() => {
+      if (lease.end === undefined) return statements;
+      throw new NodeError("mount_lost", `The lease on ${databasesOf(lease.owner).join(", ")} has ended`);
+    }, deadlineMs);
+  }
+
   #save(lease: Lease, deadlineMs: Milliseconds): Promise<void> {
     return this.#write((scope) => saveLeases([toRow(lease)], scope), deadlineMs);
   }
 
   /** Writes run in the order of the calls. */
-  #write(statementsFor: (scope: string) => Statement[], deadlineMs: Milliseconds): Promise<void> {
+  #write(statementsFor: (scope: string) => readonly Statement[], deadlineMs: Milliseconds): Promise<void> {
     const { store, systemTables, writes } = this.#deps;
     return systemTables.outsideCarryOver(async () => {
       if (store.findAtTip(SETTINGS_DATABASE) === undefined) {

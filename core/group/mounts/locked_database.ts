@@ -2,7 +2,14 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodePart } from "../../pages/entry_body.ts";
-import { addMark, isMarked, removeMark } from "../../pages/external_mark.ts";
+import {
+  addMark,
+  isMarked,
+  type MarkKind,
+  markOf,
+  presentToMount,
+  removeMark,
+} from "../../pages/external_mark.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import { ACTIVE_CRON } from "../../sql/procedures/built_in/cron_timers.ts";
 import { JOB_TABLE } from "../../sql/procedures/built_in/job_table.ts";
@@ -74,16 +81,25 @@ export class LockedDatabase {
     }
   }
 
+  async mark(): Promise<MarkKind | undefined> {
+    const first = await this.#firstPage();
+    return first && markOf(first);
+  }
+
   /**
    * Sets or clears the mark. A database that was never written gets its mark with its first page.
    * @returns whether the mark changed
    */
-  async setMark(isSet: boolean): Promise<boolean> {
+  async setMark(kind: MarkKind | undefined): Promise<boolean> {
     const { clock, writes: { log } } = this.#deps;
     const bytes = await this.#firstPage();
-    if (bytes === undefined || isMarked(bytes) === isSet) return false;
-    if (isSet) addMark(bytes);
-    else removeMark(bytes);
+    if (bytes === undefined || markOf(bytes) === kind) return false;
+    if (kind === undefined) removeMark(bytes);
+    else {
+      // An earlier mark has the application's journal mode.
+      presentToMount(bytes);
+      addMark(bytes, kind);
+    }
     this.requireLock();
     const { id: databaseId, pageSize, pageCount } = this.database;
     const options = { databaseId, pageSize, pageCount, wallMs: Math.floor(clock.wallMs()) };

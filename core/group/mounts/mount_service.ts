@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { databasesOf } from "../../base/names/mount_owner.ts";
+import { databasesOf, replicatesFiles } from "../../base/names/mount_owner.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
@@ -10,6 +10,8 @@ import type {
   MountedState,
   MountLease,
   MountRead,
+  MountRecord,
+  MountReport,
   MountRequest,
   MountStatus,
 } from "../../service/mounts.ts";
@@ -20,10 +22,13 @@ import { type Lease, Leases } from "./leases.ts";
 import { LockedDatabase } from "./locked_database.ts";
 import type { MountDeps } from "./mount_deps.ts";
 import type { LeasedDatabase } from "./leased_database.ts";
+import { checkRecord } from "./record_checks.ts";
+import { Records } from "./records.ts";
 
 /** The leader's side of `Mounts`. On other nodes, every call fails with `not_leader`. */
 export class MountService implements MountOwners {
   readonly #deps: MountDeps;
+  readonly #records: Records;
   /** Set while this node leads. */
   #leases: Leases | undefined;
   /** The requests in progress, which their retries join. */
@@ -31,6 +36,7 @@ export class MountService implements MountOwners {
 
   constructor(deps: MountDeps) {
     this.#deps = deps;
+    this.#records = new Records(deps);
   }
 
   onRole(isLeader: boolean): void {
@@ -63,20 +69,49 @@ export class MountService implements MountOwners {
     const leases = await this.loaded();
     const id = JSON.stringify([leases.term, request.key, request.databases.map(({ name }) => name).sort()]);
     const acquiring = this.#acquiring.get(id) ??
-      acquire(this.#deps, leases, request, deadlineMs).finally(() => this.#acquiring.delete(id));
+      acquire(this.#deps, leases, this.#records, request, deadlineMs).finally(() =>
+        this.#acquiring.delete(id)
+      );
     this.#acquiring.set(id, acquiring);
-    const lease = await acquiring;
+    const lease = await acquiring.catch((error) => {
+      if (error instanceof NodeError && error.code === "database_mounted") this.#addStandby(leases, request);
+      throw error;
+    });
     if (lease.end !== undefined) {
       throw new NodeError("timeout", "Cannot mount: the new lease has already ended; try again");
     }
+    lease.report = reportIn(request);
     await this.#renew(leases, lease, deadlineMs);
     return { owner: lease.owner, leaseMs: LIMITS.mountLeaseMs };
   }
 
-  renew(owner: string, deadlineMs: Milliseconds): Promise<void> {
+  #addStandby(leases: Leases, request: MountRequest): void {
+    const nowMs = this.#deps.clock.nowMs();
+    for (const { name } of request.databases) {
+      leases.of(name)?.databases.get(name)?.standbys.add(request.holder, reportIn(request), nowMs);
+    }
+  }
+
+  record(owner: string, record: MountRecord, deadlineMs: Milliseconds): Promise<void> {
+    return this.#withLease(owner, deadlineMs, async (lease, leases) => {
+      if (!replicatesFiles(owner)) {
+        throw new NodeError("bad_request", "Cannot record the directory: the mount was started without one");
+      }
+      checkRecord(record, databasesOf(owner));
+      const statements = await this.#records.saving(record);
+      if (statements.length === 0) return await this.#renew(leases, lease, deadlineMs);
+      await leases.writeFor(lease, statements, deadlineMs);
+      this.#deps.events.event("mount_recorded", { holder: lease.holder, databases: databasesOf(owner) });
+    });
+  }
+
+  renew(owner: string, deadlineMs: Milliseconds, report?: MountReport): Promise<void> {
     // Reading the leases needs an executor, which can take long to start. Each then gets a full lease anyway.
     if (this.#leases?.isLoaded === false) return this.#renew(this.#leases, undefined, deadlineMs);
-    return this.#withLease(owner, deadlineMs, (lease, leases) => this.#renew(leases, lease, deadlineMs));
+    return this.#withLease(owner, deadlineMs, (lease, leases) => {
+      if (report !== undefined) lease.report = reportIn(report);
+      return this.#renew(leases, lease, deadlineMs);
+    });
   }
 
   /** The quorum proves that any later leader is elected after this call was made. That leader waits a full lease. */
@@ -141,7 +176,8 @@ export class MountService implements MountOwners {
     try {
       // A mount may have imported a file that has system tables.
       await systemTables.addFrom(locked.database);
-      const wasMarked = await locked.setMark(false);
+      const hadRecord = await this.#records.removeIfOrphaned(name, deadlineMs);
+      const wasMarked = await locked.setMark(undefined) || hadRecord;
       if (wasMarked) events.event("database_unmarked", { database: name });
       return wasMarked;
     } finally {
@@ -151,14 +187,27 @@ export class MountService implements MountOwners {
 
   /** Returns the mounted databases, sorted by name. Only the leader knows any. */
   list(): MountStatus[] {
+    const nowMs = this.#deps.clock.nowMs();
     return [...this.#leases?.all ?? []]
-      .flatMap(({ owner, holder }) => databasesOf(owner).map((database) => ({ database, holder })))
+      .flatMap(({ databases, holder, report }) =>
+        [...databases].map(([database, leased]): MountStatus => {
+          const standbys = leased.standbys.list(nowMs);
+          return {
+            database,
+            holder,
+            ...report,
+            ...standbys.length > 0 && { standbys },
+            ...leased.isAtQuota && { isAtQuota: true },
+          };
+        })
+      )
       .sort((a, b) => a.database < b.database ? -1 : 1);
   }
 
-  /** See `Leases`. */
-  async copyInto(upload: Database): Promise<Statement[]> {
-    return (await this.loaded()).copyInto(upload);
+  /** Returns the writes that copy the leases and the records into an upload that will replace the settings database. */
+  async copyInto(upload: Database): Promise<Statement[][]> {
+    const leases = await this.loaded();
+    return [...await this.#records.copying(), leases.copyInto(upload)].filter(({ length }) => length > 0);
   }
 
   requireUnmounted(name: string, action: string, isSql = false): void {
@@ -217,6 +266,11 @@ export class MountService implements MountOwners {
       cancel,
     }];
   }
+}
+
+/** Omits other fields, and undefined ones. */
+function reportIn({ position, setAside }: MountReport): MountReport {
+  return { ...position !== undefined && { position }, ...setAside !== undefined && { setAside } };
 }
 
 function databaseIn({ databases }: Lease, name: string): LeasedDatabase {

@@ -1,9 +1,10 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { replicatesFiles } from "../../base/names/mount_owner.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodePart, type Frame } from "../../pages/entry_body.ts";
-import { addMark } from "../../pages/external_mark.ts";
+import { addMark, type MarkKind } from "../../pages/external_mark.ts";
 import type { MountCommitPart } from "../../service/mounts.ts";
 import type { EntryAt } from "../writes/commit_queue.ts";
 import { rejected } from "../writes/outside_pages.ts";
@@ -101,12 +102,13 @@ export class StreamedCommit {
   }
 }
 
-function framesOf({ pageNumbers, pages, pageSize }: MountCommitPart): Frame[] {
+function framesOf({ owner, pageNumbers, pages, pageSize }: MountCommitPart): Frame[] {
+  const kind: MarkKind = replicatesFiles(owner) ? "withFiles" : "alone";
   return pageNumbers.map((pageNumber, at) => {
     const bytes = pages.subarray(at * pageSize, (at + 1) * pageSize);
     if (pageNumber > 1) return { pageNumber, bytes };
     const stored = new Uint8Array(bytes);
-    addMark(stored);
+    addMark(stored, kind);
     return { pageNumber, bytes: stored };
   });
 }

@@ -52,8 +52,8 @@ interface SystemTableListDeps extends ModuleCodeDeps {
     deadlineMs: Milliseconds,
     upload?: Database,
   ) => Promise<unknown>;
-  /** On the leader, returns the statements that copy the mount leases into such an upload. */
-  readonly copyLeases: (upload: Database) => Promise<readonly Statement[]>;
+  /** On the leader, returns the writes that copy the mount leases and records into such an upload. */
+  readonly copyMounts: (upload: Database) => Promise<readonly (readonly Statement[])[]>;
   /** On the leader, drops a database's empty system tables. */
   readonly tidy: (database: string, deadlineMs: Milliseconds) => Promise<unknown>;
   /**
@@ -238,8 +238,8 @@ export class SystemTableList {
   }
 
   /**
-   * Copies the list, the module code, the used names, the mount leases and the token revocations into an
-   * upload that will replace the settings database. The copy happens before the upload becomes visible, so a
+   * Copies the list, the module code, the used names, the mount leases and records, and the token revocations
+   * into an upload that will replace the settings database. The copy happens before the upload becomes visible, so a
    * leader crash cannot lose the data.
    * @param activate makes the upload visible
    * @throws NodeError if the copy fails, in which case nothing was replaced
@@ -258,8 +258,7 @@ export class SystemTableList {
         `SELECT name, created_ms FROM ${USED_NAMES_TABLE}`,
       );
       for await (const rows of usedNames) await write(addUsedNames(rows));
-      const leases = await this.#deps.copyLeases(upload);
-      if (leases.length > 0) await write(leases);
+      for (const statements of await this.#deps.copyMounts(upload)) await write(statements);
       const warning = await keepRevocations(this.#deps, upload, write);
       const activated = await activate();
       if (warning !== undefined) events.event("tokens_restored", { warning });

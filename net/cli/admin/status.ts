@@ -16,6 +16,7 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 import { type DiskStatus, formatDisks, readDisks } from "./disk_status.ts";
+import { formatMounts } from "./mount_status.ts";
 
 /** The maximum number of databases listed. More would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
@@ -109,8 +110,7 @@ export function formatStatus(
   const more = shown.length === databases.length
     ? ""
     : "and more: narrow the list with walraft status --prefix TEXT\n";
-  const mounts = (cluster.mounts ?? []).map(({ database, owner }) => `${database} is mounted by ${owner}\n`)
-    .join("");
+  const mounts = formatMounts(cluster.mounts ?? []);
   return `${head}${members}\n${formatDatabases(shown, columns)}${more}${mounts && `\n${mounts}`}`;
 }
 

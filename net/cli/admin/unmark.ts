@@ -12,6 +12,8 @@ export const UNMARK = clientCommand({
     `A mount marks its databases as externally written, and the server then rejects SQL writes to them. This command
 clears the mark until the next mount. It needs the admin role, and the database must not be mounted.
 
+To stop using mount --files, drop the files' database, and then unmark each of the mount's other databases.
+
 The next write may rebuild indexes with the server's functions. If the application replaces a built-in function or
 collation, such as lower() or NOCASE, its queries can then miss rows until it runs REINDEX.`,
   needsNamedDatabase: true,

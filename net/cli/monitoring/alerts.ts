@@ -290,6 +290,28 @@ const RULES: readonly Alert[] = [
     whatToDo: "Run walraft fleet to see them. Restore each from its former cluster's archive, or drop it.",
   },
   {
+    name: "WalraftMountStandbyLost",
+    // Only the leader has these series, so both sides ignore the instance. A lone mount that restarts after a crash
+    // also polls, but only until its former lease expires.
+    when:
+      "max by (job, fleet_cluster, database) (max_over_time(walraft_mount_standby_seconds[7d])) > 60 unless " +
+      "max by (job, fleet_cluster, database) (walraft_mount_standby_seconds)",
+    lasts: "2m",
+    severity: "warning",
+    summary: "The mount of {{ $labels.database }} had a standby, and now has none",
+    whatToDo:
+      "Run walraft status to see the owner, and restart the other mount. If you removed it on purpose, silence this alert for 7 days.",
+  },
+  {
+    name: "WalraftMountAtQuota",
+    when: "max by (job, fleet_cluster, database) (walraft_mount_at_quota) > 0",
+    lasts: "0s",
+    severity: "critical",
+    summary:
+      "The mounted database {{ $labels.database }} is at its size quota, so its application's writes fail",
+    whatToDo: "Raise the limit with walraft quota, or delete files or rows through the application.",
+  },
+  {
     name: "WalraftReadsWait",
     when: "min_over_time(walraft_waiting_reads[5m]) > 0",
     lasts: "0s",

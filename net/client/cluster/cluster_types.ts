@@ -27,6 +27,23 @@ export interface DatabaseInfo {
   readonly historyTime?: Date | undefined;
 }
 
+/** Only a mount with `--files` reports these fields. */
+interface MountReport {
+  /** The version of the files that the mount has. */
+  readonly position?: number;
+  /** The number of local files that the mount has set aside. */
+  readonly setAside?: number;
+}
+
+interface MountInfo extends MountReport {
+  readonly database: string;
+  readonly owner: string;
+  /** Present if the size quota rejected a commit in the last 5 minutes. */
+  readonly atQuota?: true;
+  /** The standbys that polled the leader in the last 10 seconds. Absent if there are none. */
+  readonly standbys?: readonly (MountReport & { readonly name: string })[];
+}
+
 export interface MemberInfo {
   readonly id: number;
   /**
@@ -90,7 +107,7 @@ export interface ClusterInfo {
   /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
   readonly refusedStatements?: readonly RefusedStatement[];
   /** The mounted databases that the client may read, and their owners. Absent if there are none. */
-  readonly mounts?: readonly { readonly database: string; readonly owner: string }[];
+  readonly mounts?: readonly MountInfo[];
   /** The responding node's problems. Absent on older nodes, or if the token is limited to specific databases. */
   readonly problems?: readonly { readonly kind: string; readonly message: string }[];
   /** The time until the responding node's first TLS certificate or issuer expires; negative afterward. */
@@ -265,9 +282,21 @@ function toRaftTls(value: unknown): NonNullable<ClusterInfo["raftTls"]> {
   return { issuers: asArray(issuers).map(String), trusted: asArray(trusted).map(String) };
 }
 
-function toMount(value: unknown): { database: string; owner: string } {
+function toMount(value: unknown): MountInfo {
   const json = asObject(value);
-  return { database: asString(json.database), owner: asString(json.owner) };
+  const toStandby = (each: unknown) => ({ name: asString(asObject(each).name), ...toMountReport(each) });
+  return {
+    database: asString(json.database),
+    owner: asString(json.owner),
+    ...toMountReport(json),
+    ...json.at_quota === true && { atQuota: true },
+    ...json.standbys !== undefined && { standbys: asArray(json.standbys).map(toStandby) },
+  };
+}
+
+function toMountReport(value: unknown): MountReport {
+  const { position, set_aside: setAside } = asObject(value);
+  return { ...typeof position === "number" && { position }, ...typeof setAside === "number" && { setAside } };
 }
 
 function toProblem(value: unknown): { kind: string; message: string } {

@@ -34,8 +34,8 @@ export function connectMounts(options: MountConnectionOptions): Mounts & { close
         throw error;
       }
     },
-    renewMount: async (owner, timeoutMs, setAside) =>
-      void await cluster.call("renew", { owner, setAside }, timeoutMs),
+    renewMount: async (owner, timeoutMs, report) =>
+      void await cluster.call("renew", { owner, ...report }, timeoutMs),
     recordMount: async (owner, record, timeoutMs) =>
       void await cluster.call("record", { owner, record }, timeoutMs),
     releaseMount: async (owner, timeoutMs) => void await cluster.call("release", { owner }, timeoutMs),

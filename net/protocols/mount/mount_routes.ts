@@ -40,13 +40,8 @@ const optional = <T>(test: Test<T>) => (value: unknown): value is T | undefined 
 const OWNER = { owner: isText };
 const DATABASE = { ...OWNER, database: isText };
 const REQUEST = { key: isText, holder: isText, databases: isDatabases };
-const SET_ASIDE = { setAside: optional(isCount) };
-const DIRECTORY = {
-  ...SET_ASIDE,
-  directory: isRecord,
-  changesRecord: optional(isFlag),
-  position: optional(isCount),
-};
+const REPORT = { position: optional(isCount), setAside: optional(isCount) };
+const DIRECTORY = { ...REPORT, directory: isRecord, changesRecord: optional(isFlag) };
 const READ = { ...DATABASE, version: isCount, first: isCount, count: isCount };
 const PART = {
   ...DATABASE,
@@ -75,8 +70,8 @@ const HANDLERS: Readonly<Record<MountMethod, Handler>> = {
     return encodeMessage({});
   },
   async renew(node, message, timeoutMs) {
-    const { owner, setAside } = pick(message, { ...OWNER, ...SET_ASIDE });
-    await node.renewMount(owner, timeoutMs, setAside);
+    const { owner, ...report } = pick(message, { ...OWNER, ...REPORT });
+    await node.renewMount(owner, timeoutMs, Object.keys(report).length > 0 ? report : undefined);
     return encodeMessage({});
   },
   async release(node, message, timeoutMs) {

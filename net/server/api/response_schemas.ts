@@ -293,6 +293,14 @@ export const Diff = z.strictObject({
 /** An unsigned 64-bit integer, written as a decimal string if it exceeds 2^53 - 1. */
 const Unsigned = z.union([Count, z.string()]);
 
+/** Only a mount with `--files` reports these fields. */
+const MountReport = {
+  /** The version of the files that the mount has. */
+  position: z.int().optional(),
+  /** The number of local files that the mount has set aside. */
+  set_aside: z.int().optional(),
+};
+
 export const Member = z.strictObject({
   id: z.int(),
   /** The node's `--node-name`, or else the name on its `--raft-tls` certificate. Absent if it has neither. */
@@ -354,7 +362,15 @@ export const Cluster = z.strictObject({
     again_in_ms: z.number(),
   })).optional(),
   /** The databases that `walraft mount` has mounted. Omitted if there are none, or if the leader does not respond. */
-  mounts: z.array(z.strictObject({ database: z.string(), owner: z.string() })).optional(),
+  mounts: z.array(z.strictObject({
+    database: z.string(),
+    owner: z.string(),
+    ...MountReport,
+    /** Present if the size quota rejected a commit in the last 5 minutes. */
+    at_quota: z.literal(true).optional(),
+    /** The standbys that polled the leader in the last 10 seconds. Omitted if there are none. */
+    standbys: z.array(z.strictObject({ name: z.string(), ...MountReport })).optional(),
+  })).optional(),
   /**
    * The responding node's problems, currently of the kinds `executors`, `log_sync`, `checkpoints`, `clock`,
    * `corruption`, `data_directory`, `fleet`, `other_cluster`, `certificate` and `token_file`.

@@ -225,9 +225,10 @@ function formatLabels(labels: Readonly<Record<string, string>>): string {
   return Object.entries(labels).map(([label, text]) => `${label}=${quoted(text)}`).join(",");
 }
 
-function samples({ name, value, buckets, labels }: Metric): string {
-  if (labels !== undefined) {
-    return labels.map((each) => `walraft_${name}{${formatLabels(each)}} ${formatValue(value)}\n`).join("");
+function samples({ name, value, buckets, samples: labeled }: Metric): string {
+  if (labeled !== undefined) {
+    return labeled.map((each) => `walraft_${name}{${formatLabels(each.labels)}} ${formatValue(each.value)}\n`)
+      .join("");
   }
   if (buckets === undefined) return `walraft_${name} ${formatValue(value)}\n`;
   const lines = buckets.map(([bound, count]) =>

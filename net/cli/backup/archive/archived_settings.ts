@@ -8,6 +8,7 @@ import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/tables/revoked_tokens.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { HOLDS_TABLE, IS_CONSUMER } from "../../../../core/group/holds/hold_table.ts";
+import { RECORD_TABLE } from "../../../../core/group/mounts/record_table.ts";
 import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
@@ -22,6 +23,7 @@ const ROWS_PER_BATCH = {
   [REVOKED_TABLE]: 500,
   [USED_NAMES_TABLE]: 500,
   [HOLDS_TABLE]: 500,
+  [RECORD_TABLE]: 100,
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,

@@ -6,6 +6,7 @@ import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { REVOKED_TABLE } from "../../../../core/base/tables/revoked_tokens.ts";
 import { HOLDS_TABLE } from "../../../../core/group/holds/hold_table.ts";
+import { RECORD_TABLE } from "../../../../core/group/mounts/record_table.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { timeText } from "../../../../core/base/text/time_text.ts";
 import { isWalraftError } from "../../../client/mod.ts";
@@ -148,6 +149,7 @@ async function restoreSettings(
   const quotas = await copySettings(settings.path, "quotas", { replace }, context);
   await copySettings(settings.path, "compatibility", { replace }, context);
   await copySettings(settings.path, "compatibility_2", { replace }, context);
+  await copySettings(settings.path, RECORD_TABLE, { replace }, context);
   await copySettings(settings.path, REVOKED_TABLE, {}, context);
   await copySettings(settings.path, USED_NAMES_TABLE, {}, context);
   // A consumer that reconnected during the restore was created again, without a reset.

@@ -1,0 +1,62 @@
+/** Validates a mount's record, and explains why a mount differs from the stored one. */
+import { NodeError } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { MountRecord } from "../../service/mounts.ts";
+import { databasesIn, encodeRecord } from "./record_table.ts";
+
+/** @throws NodeError `bad_request` unless the record names exactly these databases */
+export function checkRecord(record: MountRecord, names: readonly string[]): void {
+  const invalid = (reason: string): NodeError => new NodeError("bad_request", `Cannot mount: ${reason}`);
+  if (JSON.stringify(databasesIn(record).sort()) !== JSON.stringify(names.toSorted())) {
+    throw invalid(`the directory's record must name each of the mount's databases once: ${names.join(", ")}`);
+  }
+  const bytes = new TextEncoder().encode(encodeRecord(record)).length;
+  if (bytes > LIMITS.mountRecordBytesMax) {
+    throw invalid(
+      `the paths and patterns have ${bytes} bytes, but the limit is ${LIMITS.mountRecordBytesMax}; use fewer patterns`,
+    );
+  }
+}
+
+/** @param given the mount's own record, or undefined if it has no `--files` */
+export function differsFromRecord(
+  name: string,
+  stored: MountRecord,
+  given: MountRecord | undefined,
+): NodeError {
+  const change = "To change them, stop all mounts, and run walraft files upload DIRECTORY with the new " +
+    "--replicate, --files and --exclude options on the last owner";
+  const stop = `To stop using --files, drop ${stored.database}, and run walraft unmark ${name}`;
+  const problem = given === undefined ? "this mount has no --files" : `this mount has ${optionsOf(given)}`;
+  return new NodeError(
+    "statement_refused",
+    `Cannot mount ${name}: it is recorded with the options ${optionsOf(stored)}, but ${problem}. ` +
+      `Use the recorded options. ${change}${
+        given === undefined && name !== stored.database ? `. ${stop}` : ""
+      }`,
+  );
+}
+
+/** For a database whose header shows that it had a record, as in a branch or a backup. */
+export function lacksDirectory(name: string): NodeError {
+  return new NodeError(
+    "statement_refused",
+    `Cannot mount ${name} without --files: its data comes from a mount that also replicated the application's files. ` +
+      `Add --files with a copy of those files' database, or run walraft unmark ${name} to mount it alone`,
+  );
+}
+
+function optionsOf(record: MountRecord): string {
+  const { database, excludes, named }: MountRecord = JSON.parse(encodeRecord(record));
+  return [
+    ...named.map((each) => `--replicate ${quote(`${each.path}=${each.database}`)}`),
+    `--files ${database}`,
+    ...excludes.map((pattern) => `--exclude ${quote(pattern)}`),
+  ].join(" ");
+}
+
+/** Quotes a word for a shell. Control characters are replaced, because the result is printed on terminals. */
+function quote(word: string): string {
+  if (/^[\w./=-]+$/.test(word)) return word;
+  return `'${word.replaceAll("'", "'\\''").replace(/\p{Cc}/gu, "\ufffd")}'`;
+}

@@ -1,6 +1,6 @@
 /** Implements the client option `onCall`. */
 import { warnOnce } from "../common/warn_once.ts";
-import { CallTrace } from "./calls/call_trace.ts";
+import { CallTrace, type HttpReason } from "./calls/call_trace.ts";
 import type { Runtime } from "./calls/runtime.ts";
 import type { SqlParameters, SqlStatement } from "./values/row_types.ts";
 
@@ -19,6 +19,10 @@ export interface CallReport {
   readonly attempts: number;
   /** The URL of the node that received the last request. */
   readonly node: string | undefined;
+  /** How the last request was sent. Absent if there was none. */
+  readonly transport?: "socket" | "http";
+  /** Why the last request used HTTP. */
+  readonly httpReason?: HttpReason;
   /** The number of rows that the call returned. */
   readonly rowCount: number;
   /** The number of rows that the call inserted, updated or deleted. */
@@ -62,7 +66,8 @@ export async function reported<Result>(
 ): Promise<Result> {
   const outer = (options as Traced)[TRACE];
   if (outer !== undefined) return await work(outer);
-  const call = new ReportedCall(target, statements);
+  // A transaction's statements wait in a queue, where an async stack trace ends.
+  const call = new ReportedCall(target, statements, new CallTrace(target.inTransaction !== true));
   let result: Result | undefined;
   try {
     result = await work(call.trace);
@@ -75,16 +80,17 @@ export async function reported<Result>(
 }
 
 export class ReportedCall {
-  readonly trace: CallTrace = new CallTrace();
+  readonly trace: CallTrace;
   readonly #target: ReportTarget;
   readonly #statements: readonly SqlStatement[];
   readonly #startMs: number;
   #error: Error | undefined;
 
-  constructor(target: ReportTarget, statements: readonly SqlStatement[]) {
+  constructor(target: ReportTarget, statements: readonly SqlStatement[], trace: CallTrace = new CallTrace()) {
+    this.trace = trace;
     this.#target = target;
     this.#statements = statements;
-    this.#startMs = target.runner.runtime.nowMs();
+    this.#startMs = target.defaults.onCall === undefined ? 0 : target.runner.runtime.nowMs();
   }
 
   /** Returns the error to throw. */
@@ -104,10 +110,16 @@ export class ReportedCall {
       durationMs: runner.runtime.nowMs() - this.#startMs,
       attempts: this.trace.attempts,
       node: this.trace.node,
+      ...transportOf(this.trace),
       ...countsOf(result),
       error: this.#error,
     });
   }
+}
+
+function transportOf({ attempts, httpReason }: CallTrace): Pick<CallReport, "transport" | "httpReason"> {
+  if (attempts === 0) return {};
+  return httpReason === undefined ? { transport: "socket" } : { transport: "http", httpReason };
 }
 
 function countsOf(result: Counted): Pick<CallReport, "rowCount" | "changes"> {

@@ -54,6 +54,8 @@ Deno.test("a report covers all attempts, and has parameters on request", async (
     durationMs: 14,
     attempts: 2,
     node: "http://b",
+    transport: "http",
+    httpReason: "runtime",
     rowCount: 0,
     changes: 0,
     error: undefined,

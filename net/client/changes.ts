@@ -1,4 +1,5 @@
 /** Implements `Database.changes`. */
+import { callLimits } from "./calls/call_limits.ts";
 import type { Json } from "./calls/attempt.ts";
 import { Consumers } from "./consumers.ts";
 import type { QueryTarget } from "./query_calls.ts";
@@ -203,7 +204,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     waits: boolean,
   ): Promise<ChangeBatch<Tables>> {
     const { runner, path, defaults } = this.#target;
-    const { until, tables = [], limit, integers, timeoutMs = defaults.timeoutMs, signal } = this.#options;
+    const { until, tables = [], limit, integers, timeoutMs = defaults.timeoutMs } = this.#options;
     const waitMs = waits ? WAIT_MS : 0;
     const given = {
       until,
@@ -225,11 +226,10 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       isWrite: false,
       repeat: "always",
       purpose: "any",
+      ...callLimits(this.#options, defaults.timeoutMs),
       timeoutMs: timeoutMs + waitMs,
-      ownTimeoutMs: this.#options.timeoutMs,
       patienceMs: PATIENCE_MS,
       waits,
-      signal,
       onNode: (_url, { known }) => clusterId = known.id,
     });
     // Nodes before version 0.8 omit the history ID, which is their cluster's ID.

@@ -1,3 +1,4 @@
+import { type CallLimits, callLimits } from "./calls/call_limits.ts";
 import { inRange, type NameRange } from "../../core/base/names/name_range.ts";
 import { positive, toNodeTimeoutMs } from "./values/call_arguments.ts";
 import { DATE_FORMATS } from "./values/dates.ts";
@@ -38,7 +39,7 @@ import { listFleetSettings } from "./cluster/fleet_settings.ts";
 import { ifFleet } from "./cluster/fleet_visit.ts";
 import { Database, type DatabaseDefaults } from "./database.ts";
 import { FleetListing, listQuery } from "./fleet/list_fleet.ts";
-import { type CallLimits, templateElsewhere } from "./fleet/router.ts";
+import { templateElsewhere } from "./fleet/router.ts";
 import type { JobWorker } from "./jobs/job_worker.ts";
 import { patternWorker, type PatternWorkerOptions } from "./jobs/jobs.ts";
 import { LiveRouter } from "./live/live_router.ts";
@@ -89,6 +90,11 @@ export interface ClientOptions {
    * given URLs and any leader address that a node returns.
    */
   readonly discover?: boolean;
+  /**
+   * Whether Node.js sends SQL calls on one WebSocket per node, which is much faster than HTTP. By default, it does
+   * unless `fetch` is mocked or traced, or a proxy may be routing by path. If true, the client ignores those signs.
+   */
+  readonly socket?: boolean;
   /** The default consistency level for queries. Default: `linearizable`. */
   readonly level?: Exclude<ReadLevel, "as_of">;
   /** The default for the `integers` option of every call. */
@@ -122,7 +128,7 @@ export interface ClientOptions {
 }
 
 /** The client options that are not specific to HTTP. */
-export type SqlClientOptions = Omit<ClientOptions, "token" | "fetch" | "prerender">;
+export type SqlClientOptions = Omit<ClientOptions, "token" | "fetch" | "prerender" | "socket">;
 
 export interface CreateDatabaseOptions extends CallOptions {
   readonly ifNotExists?: boolean;
@@ -159,6 +165,7 @@ export function clientDeps(
     outageMs: (options.attemptsMax ?? undefined) === undefined ? options.timeoutMs ?? 0 : undefined,
     attemptTimeoutMs: options.attemptTimeoutMs,
     discover: options.discover ?? true,
+    socket: validOrIgnored("connect", "socket", options.socket, [true, false]),
     token: options.token,
     answerBytesMax: positive("answerBytesMax", options.answerBytesMax ?? DEFAULTS.answerBytesMax),
     pin,
@@ -175,7 +182,7 @@ export function clientDeps(
   return { topology, runner, defaults };
 }
 
-/** A client for one cluster, or for its whole fleet. It keeps a connection open only while it has live queries. */
+/** A client for one cluster, or for its whole fleet. Only its calls and live queries keep a process alive. */
 export class Client {
   readonly #topology: Topology;
   readonly #runner: CallRunner;
@@ -211,9 +218,13 @@ export class Client {
     this.#runner.sawIndex(index);
   }
 
-  /** Ends all live queries and watched procedures. Other calls are unaffected, and the client remains usable. */
+  /**
+   * Ends all live queries and watched procedures, and closes the client's sockets. Other calls are unaffected, and the
+   * client remains usable.
+   */
   close(): void {
     LiveRouter.close(this.#runner);
+    this.#runner.runtime.callSockets?.close();
   }
 
   /** The known node URLs and the last known leader. */
@@ -611,8 +622,8 @@ export class Client {
     };
   }
 
-  #limitsOf({ timeoutMs, signal }: CallOptions): CallLimits {
-    return { timeoutMs: timeoutMs ?? this.#defaults.timeoutMs, ownTimeoutMs: timeoutMs, signal };
+  #limitsOf(options: CallOptions): CallLimits {
+    return callLimits(options, this.#defaults.timeoutMs);
   }
 
   #change(
@@ -636,9 +647,7 @@ export class Client {
       ...own,
       repeat,
       purpose: "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal: options.signal,
+      ...this.#limitsOf(options),
     });
   }
 }

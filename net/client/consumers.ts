@@ -1,4 +1,5 @@
 /** Implements `Database.consumers`. */
+import { callLimits } from "./calls/call_limits.ts";
 import type { Json } from "./calls/attempt.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { toNodeTimeoutMs } from "./values/call_arguments.ts";
@@ -61,16 +62,14 @@ export class Consumers {
 
   #call(method: "GET" | "PUT" | "DELETE", rest: string, options: CallOptions): Promise<Json> {
     const { runner, path, defaults } = this.#target;
-    const { timeoutMs = defaults.timeoutMs, signal } = options;
+    const { timeoutMs = defaults.timeoutMs } = options;
     return runner.run({
       method,
       path: `${path}/consumers${rest}timeout_ms=${toNodeTimeoutMs(timeoutMs)}`,
       isWrite: method !== "GET",
       repeat: "always",
       purpose: "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal,
+      ...callLimits(options, defaults.timeoutMs),
     });
   }
 }

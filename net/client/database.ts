@@ -1,3 +1,4 @@
+import { callLimits } from "./calls/call_limits.ts";
 import { isOptimize, listingOptimize } from "../../core/sql_text/pragma.ts";
 import { backupFailure } from "./calls/backup_failure.ts";
 import { type Activity, type CancelOutcome, toActivity } from "./cluster/activity_types.ts";
@@ -454,9 +455,7 @@ export class Database {
       idempotencyKey,
       repeat: "always",
       purpose: "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal: options.signal,
+      ...callLimits(options, this.#defaults.timeoutMs),
     });
     const { outcome: state, results = [response] } = response as { outcome: string; results?: Json[] };
     switch (state) {
@@ -486,8 +485,7 @@ export class Database {
         isWrite: false,
         repeat: "always",
         purpose: "any",
-        timeoutMs,
-        ownTimeoutMs: options.timeoutMs,
+        ...callLimits(options, TRANSFER_MS_DEFAULT),
         signal,
       });
     const { startTimer } = this.#runner.runtime;
@@ -512,9 +510,7 @@ export class Database {
       isWrite: false,
       repeat: "always",
       purpose: "any",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal: options.signal,
+      ...callLimits(options, this.#defaults.timeoutMs),
     });
     return { path: path as string, expires: new Date(expires as string) };
   }
@@ -543,9 +539,7 @@ export class Database {
       isWrite: false,
       repeat: "always",
       purpose: "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal: options.signal,
+      ...callLimits(options, this.#defaults.timeoutMs),
     });
     return { checkpointIndex: toNumber(response.checkpoint_index), complete: response.complete === true };
   }
@@ -589,9 +583,7 @@ export class Database {
       isWrite: false,
       repeat: "always",
       purpose: "any",
-      timeoutMs: options.timeoutMs ?? this.#defaults.timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal: options.signal,
+      ...callLimits(options, this.#defaults.timeoutMs),
     });
   }
 
@@ -632,9 +624,7 @@ export class Database {
       // Never abandon the node. After a pause, it finishes the upload even if it is no longer the leader.
       patienceMs: timeoutMs,
       purpose: "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal: options.signal,
+      ...callLimits(options, TRANSFER_MS_DEFAULT),
     });
     return { index: toNumber(response.index), pages: toNumber(response.pages), ...toWarnings(response) };
   }
@@ -679,7 +669,7 @@ export class Database {
   }
 
   async #make(route: string, request: Json, options: CallOptions, key?: string): Promise<Json> {
-    const { timeoutMs = TRANSFER_MS_DEFAULT, signal } = options;
+    const { timeoutMs = TRANSFER_MS_DEFAULT } = options;
     const fields = { ...request, timeout_ms: toNodeTimeoutMs(timeoutMs) };
     return await this.#runner.run({
       method: "POST",
@@ -691,9 +681,7 @@ export class Database {
       // Without an idempotency key, a retry could overwrite a write made in the meantime.
       repeat: key === undefined ? "if_refused" : "always",
       purpose: "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal,
+      ...callLimits(options, TRANSFER_MS_DEFAULT),
     });
   }
 

@@ -1,4 +1,5 @@
 /** Implements `Database.diff` and `Database.diffAll`. */
+import { callLimits } from "./calls/call_limits.ts";
 import type { Call, Json } from "./calls/attempt.ts";
 import { downloadStream } from "./calls/bounded_body.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
@@ -38,7 +39,7 @@ export async function diffAll(runner: CallRunner, path: string, options: DiffAll
 }
 
 function toCall(path: string, options: DiffOptions): Call {
-  const { from, fromAsOf, asOf, table, limit, timeoutMs = DIFF_MS_DEFAULT, signal } = options;
+  const { from, fromAsOf, asOf, table, limit } = options;
   const [before, after] = [fromAsOf, asOf].map((pointInTime) =>
     pointInTime === undefined ? undefined : toPointInTime(pointInTime)
   );
@@ -50,9 +51,7 @@ function toCall(path: string, options: DiffOptions): Call {
     isWrite: false,
     repeat: "always",
     purpose: "leader",
-    timeoutMs,
-    ownTimeoutMs: options.timeoutMs,
-    signal,
+    ...callLimits(options, DIFF_MS_DEFAULT),
   };
 }
 

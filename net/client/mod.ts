@@ -13,6 +13,7 @@ export {
 } from "./client.ts";
 export type { TokenFunction } from "./calls/call_token.ts";
 export type { CallReport } from "./call_reports.ts";
+export type { HttpReason } from "./calls/call_trace.ts";
 export type { RowStream } from "./streams/row_stream.ts";
 export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";

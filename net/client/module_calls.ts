@@ -1,4 +1,5 @@
 /** Exposes a module's procedures as methods: `db.module<typeof orders>("orders").buy({ item: 7 })`. */
+import { callLimits } from "./calls/call_limits.ts";
 import { callText } from "../../core/sql_text/call_statement.ts";
 import { reported } from "./call_reports.ts";
 import type { CallTrace } from "./calls/call_trace.ts";
@@ -98,7 +99,7 @@ export function databaseCalls<Deployed>(
 ): WatchableModule<Deployed> {
   const { runner, defaults, path, live } = target;
   checkOptions("module", options);
-  const { idempotencyKey: chosen, signal, timeoutMs = defaults.timeoutMs } = options;
+  const { idempotencyKey: chosen, timeoutMs = defaults.timeoutMs } = options;
   const isRead = levelOf(options) !== "";
   const usesOwnIndex = options.level === "index" && options.index === undefined;
   const makesKey = !isRead && chosen === undefined && defaults.idempotencyKeys;
@@ -120,9 +121,7 @@ export function databaseCalls<Deployed>(
       idempotencyKey: key,
       repeat: isRead || key !== undefined ? "always" : "if_refused",
       purpose: isRead ? "any" : "leader",
-      timeoutMs,
-      ownTimeoutMs: options.timeoutMs,
-      signal,
+      ...callLimits(options, defaults.timeoutMs),
       trace,
     }));
     return response as unknown as CallAnswer;

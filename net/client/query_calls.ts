@@ -1,4 +1,5 @@
 /** Implements `Database.query` and `Database.queryInto`. */
+import { callLimits } from "./calls/call_limits.ts";
 import type { Call } from "./calls/attempt.ts";
 import type { ChunkSink } from "./calls/transport/transport.ts";
 import type { CallRunner } from "./calls/call_runner.ts";
@@ -120,9 +121,7 @@ export function toQueryCall(
     isWrite: false,
     repeat: "always",
     purpose: level === undefined || level === "linearizable" ? "leader" : "any",
-    timeoutMs: options.timeoutMs ?? defaults.timeoutMs,
-    ownTimeoutMs: options.timeoutMs,
-    signal: options.signal,
+    ...callLimits(options, defaults.timeoutMs),
     trace,
   };
 }

@@ -1,4 +1,5 @@
 /** Implements `Database.execute`, `Database.batch` and `Database.queue`. */
+import { callLimits } from "./calls/call_limits.ts";
 import type { Json } from "./calls/attempt.ts";
 import type { CallTrace } from "./calls/call_trace.ts";
 import { runLongCall } from "./calls/long_call.ts";
@@ -101,9 +102,7 @@ function write(
     idempotencyKey: key,
     repeat: key === undefined && !dryRun ? "if_refused" : "always",
     purpose: "leader",
-    timeoutMs,
-    ownTimeoutMs: options.timeoutMs,
-    signal: options.signal,
+    ...callLimits(options, defaults.timeoutMs),
     trace,
   }));
 }

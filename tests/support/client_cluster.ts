@@ -11,6 +11,7 @@ import { HranaHttp } from "../../net/protocols/hrana/http.ts";
 import { HranaService } from "../../net/protocols/hrana/service.ts";
 import { createApp } from "../../net/server/http/app.ts";
 import type { HttpHandler } from "../../net/server/http/http_message.ts";
+import { MemorySockets } from "./memory_sockets.ts";
 import { type Member, NodeCluster } from "./node_cluster.ts";
 import { openAccess } from "./open_access.ts";
 import { SeededRandom } from "./seeded_random.ts";
@@ -57,11 +58,12 @@ export class ClientCluster {
    */
   onResponse: (body: string) => void = () => {};
 
-  constructor(cluster: NodeCluster) {
+  /** @param hasSockets whether the client uses call sockets */
+  constructor(cluster: NodeCluster, hasSockets = false) {
     this.cluster = cluster;
     const { clock } = cluster.network;
     for (const member of cluster.members) this.serve(member);
-    const runtime = this.runtime = manualRuntime(clock, async (url, init) => {
+    const http = manualRuntime(clock, async (url, init) => {
       const app = this.#apps.get(new URL(url).port);
       if (app === undefined) throw new TypeError("connection refused");
       if (!url.endsWith("/pipeline")) return await fetchFrom(app)(url, init);
@@ -70,7 +72,8 @@ export class ClientCluster {
       this.onResponse(String(init.body));
       return response;
     });
-    this.client = new Client("http://127.0.0.1:8001", {}, runtime);
+    this.runtime = hasSockets ? { ...http, callSockets: new MemorySockets(() => http) } : http;
+    this.client = new Client("http://127.0.0.1:8001", {}, this.runtime);
     this.db = this.client.database("main");
   }
 
@@ -79,9 +82,10 @@ export class ClientCluster {
     size: number,
     schema: string,
     test: (fixture: ClientCluster) => Promise<void>,
+    hasSockets = false,
   ): Promise<void> {
     const cluster = await NodeCluster.start(size);
-    const fixture = new ClientCluster(cluster);
+    const fixture = new ClientCluster(cluster, hasSockets);
     await cluster.finish(fixture.db.execute(schema));
     await cluster.finish(test(fixture));
     await cluster.close();

@@ -9,6 +9,7 @@ interface Timer {
 export class ManualRuntime implements Runtime {
   fetch = webRuntime().fetch;
   pageOrigin: string | undefined;
+  callSockets: Runtime["callSockets"];
   /** The duration of each client sleep, in milliseconds. */
   readonly pauses: number[] = [];
   readonly #timers = new Set<Timer>();
@@ -38,9 +39,9 @@ export class ManualRuntime implements Runtime {
       a.dueMs - b.dueMs
     );
     for (const timer of due) {
-      this.#timers.delete(timer);
-      timer.callback();
+      if (this.#timers.delete(timer)) timer.callback();
     }
+    if (this.dueInMs.some((dueInMs) => dueInMs <= 0)) this.advance(0);
   }
 
   /** The remaining milliseconds of each pending timer. */

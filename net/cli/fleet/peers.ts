@@ -1,4 +1,5 @@
 /** Connects a command to each cluster of a fleet. */
+import { fixedLimits } from "../../client/calls/call_limits.ts";
 import { Client } from "../../client/client.ts";
 import type { CallOptions, FleetCluster, FleetInfo } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
@@ -90,5 +91,5 @@ export async function onAvailable(
 export function getFromNode(peer: Peer, url: string, path: string, timeoutMs: number): Promise<object> {
   const { runner } = Client.depsOf(peer.client);
   const call = { method: "GET", path, isWrite: false, repeat: "never", purpose: "any" } as const;
-  return runner.run({ ...call, preferred: url, timeoutMs, signal: peer.call.signal });
+  return runner.run({ ...call, preferred: url, ...fixedLimits(timeoutMs, peer.call.signal) });
 }

@@ -1,3 +1,4 @@
+import { fixedLimits } from "../../client/calls/call_limits.ts";
 import { Client } from "../../client/client.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { toNodeTimeoutMs } from "../../client/values/call_arguments.ts";
@@ -22,8 +23,7 @@ export function stepsOf(client: Client, options: CallOptions = {}): RunStep {
       isWrite: true,
       repeat: "always",
       purpose: "leader",
-      timeoutMs: options.timeoutMs ?? defaults.timeoutMs,
-      signal: options.signal,
+      ...fixedLimits(options.timeoutMs ?? defaults.timeoutMs, options.signal),
     });
     return withPages(response) as never;
   };

@@ -2,6 +2,7 @@
  * Prepares a module's static SQL against a database's schema, without running it. An interpolation may be a
  * value or a fragment of SQL, so an error is reported only if no plausible fragment would prevent it.
  */
+import { fixedLimits } from "../../client/calls/call_limits.ts";
 import { dirname, join } from "node:path";
 import { clientDeps } from "../../client/client.ts";
 import { outgoingFetch } from "../../common/proxy_bypass.ts";
@@ -104,8 +105,7 @@ export function preparingIn(
       isWrite: false,
       repeat: "always",
       purpose: "any",
-      timeoutMs,
-      signal,
+      ...fixedLimits(timeoutMs, signal),
     });
     return (results as Described[]).map(({ error }) =>
       error?.error?.code === "sql_error"

@@ -1,4 +1,5 @@
 /** Sends one HTTP request to one node, enforces its deadline and parses the response. */
+import type { CallLimits } from "./call_limits.ts";
 import { boundedSink, joinedText } from "./bounded_body.ts";
 import { markReals } from "../values/json_values.ts";
 import type { CallTrace } from "./call_trace.ts";
@@ -20,7 +21,7 @@ import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.t
 import { onAbort } from "./signals.ts";
 
 /** One logical request, which may take several attempts on different nodes. */
-export interface Call {
+export interface Call extends CallLimits {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   readonly path: string;
   /**
@@ -71,11 +72,6 @@ export interface Call {
    * for a linearizable read if the index is undefined.
    */
   readonly atIndex?: ((index: number | undefined) => Partial<Pick<Call, "path" | "body">>) | undefined;
-  /** The timeout for the whole call, including retries and backoff. */
-  readonly timeoutMs: number;
-  /** The `timeoutMs` that the application passed to this call. See `CallRunnerOptions.outageMs`. */
-  readonly ownTimeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
   /** The delay before the client checks whether the node is still alive. See `ProbeOptions`. */
   readonly patienceMs?: number;
   /** Whether the call is an event stream or a long poll, which occupies its connection while nothing happens. */
@@ -94,6 +90,7 @@ export interface Attempt {
    * the body.
    */
   readonly wantsStream: boolean;
+  readonly startMs: number;
   readonly timeoutMs: number;
   /** The time remaining for the whole call. */
   readonly remainingMs: number;
@@ -105,6 +102,7 @@ export interface Attempt {
   readonly answerBytesMax: number;
   readonly probes: Probes;
   readonly isReplaced: ProbeOptions["isReplaced"];
+  readonly trace: Pick<CallTrace, "httpReason">;
 }
 
 /** This exceeds the default timeout, so a caller that sets a longer one prefers waiting to a quick failure. */
@@ -125,7 +123,7 @@ class AttemptEnded extends Error {
  * @throws WalraftError for every failure
  */
 export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<Json | Response> {
-  const { url, call, signal, probes, isReplaced } = attempt;
+  const { url, call, signal } = attempt;
   let exchange: Exchange | undefined;
   let reason: unknown;
   const end = (why: unknown): void => {
@@ -133,19 +131,7 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     exchange?.abort(reason);
   };
   const stopListening = onAbort(signal, () => end(signal.reason));
-  const stopDeadline = runtime.startTimer(attempt.timeoutMs, () => {
-    const message = `No response from ${url} within ${Math.round(attempt.timeoutMs)} ms`;
-    end(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));
-  });
-  const onDead = (): void =>
-    end(new AttemptEnded("network_error", `${url} stopped responding${connectionLimitHint(runtime)}`));
-  const stopProbe = probes.watch({
-    url,
-    isReplaced,
-    onDead,
-    patienceMs: call.patienceMs,
-    outlastsPauses: outlastsPauses(call),
-  });
+  const stopWatching = watchAttempt(runtime, attempt, 0, end);
   // A long poll is slow by design.
   const stopReadAhead = call.waits && !attempt.wantsStream ? undefined : readAheadIfSlow(runtime);
   const chunks: Uint8Array[] = [];
@@ -168,13 +154,41 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     if (failure.code !== "network_error" || runtime.pageOrigin === undefined) throw failure;
     throw await asBrowserFailure(runtime, runtime.pageOrigin, attempt, failure);
   } finally {
-    stopDeadline();
-    stopProbe();
+    stopWatching();
     stopReadAhead?.();
     stopListening();
   }
   if (response.ok && attempt.wantsStream) return response as Response;
-  return toResponse(attempt, response, joinedText(chunks));
+  return toResponse(attempt, response.status, joinedText(chunks));
+}
+
+/**
+ * Calls `end` at the attempt's deadline, or if its node stops responding. Returns a function that stops watching.
+ * @param waitedMs how long the attempt has already taken
+ */
+export function watchAttempt(
+  runtime: Runtime,
+  { url, call, timeoutMs, probes, isReplaced }: Attempt,
+  waitedMs: number,
+  end: (reason: Error) => void,
+): () => void {
+  const stopDeadline = runtime.startTimer(Math.max(0, timeoutMs - waitedMs), () => {
+    const message = `No response from ${url} within ${Math.round(timeoutMs)} ms`;
+    end(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));
+  });
+  const stopProbe = probes.watch({
+    url,
+    isReplaced,
+    onDead: () =>
+      end(new AttemptEnded("network_error", `${url} stopped responding${connectionLimitHint(runtime)}`)),
+    patienceMs: call.patienceMs,
+    outlastsPauses: outlastsPauses(call),
+    waitedMs,
+  });
+  return () => {
+    stopDeadline();
+    stopProbe();
+  };
 }
 
 function transportFor(
@@ -201,7 +215,7 @@ function sinkFor(attempt: Attempt, head: ResponseHead, chunks: Uint8Array[]): Ch
 }
 
 /** Abandoning a long call that cannot be retried would lose its work, although the network may only have paused. */
-function outlastsPauses({ repeat, isRestartable, timeoutMs }: Call): boolean {
+export function outlastsPauses({ repeat, isRestartable, timeoutMs }: Call): boolean {
   return repeat !== "always" && !isRestartable && timeoutMs > LONG_CALL_MS;
 }
 
@@ -239,25 +253,26 @@ function toRequest(
   return Object.assign(init, { body: body as BodyInit }, duplex);
 }
 
-function toResponse(attempt: Attempt, response: ResponseHead, text: string): Json {
+/** @throws WalraftError unless the response is a result */
+export function toResponse(attempt: Attempt, status: number, text: string): Json {
   const { method, openSink } = attempt.call;
   // A proxy that drops the body would otherwise produce a result with no rows.
-  if (text === "" && response.status === 200 && method === "POST" && openSink === undefined) {
-    throw invalidResponse(attempt, response.status, "has no body", undefined);
+  if (text === "" && status === 200 && method === "POST" && openSink === undefined) {
+    throw invalidResponse(attempt, status, "has no body", undefined);
   }
   let value: unknown;
   try {
     value = text === "" ? {} : JSON.parse(attempt.call.marksReals ? markReals(text) : text);
   } catch (cause) {
-    throw invalidResponse(attempt, response.status, "is not JSON", cause);
+    throw invalidResponse(attempt, status, "is not JSON", cause);
   }
-  if (response.ok && value !== null && typeof value === "object") return value as Json;
-  const error = toWalraftError(response.status, value);
+  if (status >= 200 && status < 300 && value !== null && typeof value === "object") return value as Json;
+  const error = toWalraftError(status, value);
   if (error?.code === "wrong_cluster") {
     throw wrongCluster(attempt.url, "another cluster than the nodes that responded earlier");
   }
   throw error ??
-    invalidResponse(attempt, response.status, "is not a walraft response", undefined);
+    invalidResponse(attempt, status, "is not a walraft response", undefined);
 }
 
 /**
@@ -279,12 +294,13 @@ function invalidResponse({ url, call }: Attempt, status: number, problem: string
   });
 }
 
-function toFailure(
+/** @param reason why the client ended the attempt, if it did */
+export function toFailure(
   { url, call, token, signal: callSignal }: Attempt,
   reason: unknown,
   error: unknown,
   init: RequestInit,
-) {
+): WalraftError {
   if (error instanceof PermanentFailure) return error;
   const fields = { retry: call.isWrite ? "with_key" : "safe", mayHaveCommitted: call.isWrite } as const;
   if (isWalraftError(error)) {

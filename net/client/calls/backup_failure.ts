@@ -1,3 +1,4 @@
+import { fixedLimits } from "./call_limits.ts";
 import { WalraftError } from "../walraft_error.ts";
 import type { CallRunner } from "./call_runner.ts";
 
@@ -22,8 +23,7 @@ export async function backupFailure(
     isWrite: false,
     repeat: "always",
     purpose: "any",
-    timeoutMs: TIMEOUT_MS,
-    signal,
+    ...fixedLimits(TIMEOUT_MS, signal),
   }).catch(() => undefined);
   if (!response?.failure) return undefined;
   const { code, message } = response.failure as Pick<WalraftError, "code" | "message">;

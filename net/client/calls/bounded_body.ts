@@ -12,14 +12,18 @@ export function boundedSink(sink: ChunkSink, bytesMax: number, status: number): 
   return (chunk) => {
     bytes += chunk.length;
     if (bytes <= bytesMax) return sink(chunk);
-    throw new WalraftError({
-      code: "invalid_answer",
-      message: `Cannot read the response: it is larger than ${bytesMax} bytes; request fewer rows`,
-      retry: "never",
-      mayHaveCommitted: false,
-      status,
-    });
+    throw responseTooLarge(bytesMax, status);
   };
+}
+
+export function responseTooLarge(bytesMax: number, status: number): WalraftError {
+  return new WalraftError({
+    code: "invalid_answer",
+    message: `Cannot read the response: it is larger than ${bytesMax} bytes; request fewer rows`,
+    retry: "never",
+    mayHaveCommitted: false,
+    status,
+  });
 }
 
 /** Decodes a whole body. Node.js has no fast path for decoding it chunk by chunk. */

@@ -2,12 +2,13 @@
  * Runs a call: picks a node, sends the request and retries when that is safe, up to a timeout and an attempt
  * limit.
  */
+import { fixedLimits } from "./call_limits.ts";
 import { type Attempt, type Call, connectionLimitHint, isUnsent, type Json, sendAttempt } from "./attempt.ts";
 import { noteWrite } from "./awaited_writes.ts";
 import { toClusterInfo } from "../cluster/cluster_types.ts";
 import { readEvents, type ReceivedEvent } from "./event_reader.ts";
 import { isProviderToken, requestToken, type TokenFunction } from "./call_token.ts";
-import { CallTrace } from "./call_trace.ts";
+import { CallTrace, type HttpReason } from "./call_trace.ts";
 import { ClusterLink } from "./cluster_link.ts";
 import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
 import { LONGEST_MS } from "./long_call.ts";
@@ -16,6 +17,8 @@ import { Probes } from "./probe.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
 import { NEVER_ABORTED } from "./signals.ts";
+import type { CallSocket } from "./socket/call_socket.ts";
+import { isCarried, sendOnSocket } from "./socket/socket_attempt.ts";
 import type { Topology } from "./topology.ts";
 import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
 
@@ -29,6 +32,8 @@ export interface CallRunnerOptions {
   readonly attemptTimeoutMs: number | undefined;
   /** Whether to query the cluster for its leader and its other nodes. */
   readonly discover: boolean;
+  /** See `ClientOptions.socket`. */
+  readonly socket?: boolean | undefined;
   readonly token: string | TokenFunction | undefined;
   readonly answerBytesMax: number;
   readonly pin?: Pin | undefined;
@@ -62,13 +67,15 @@ const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
 
 const EVENTS = "text/event-stream";
 
+const NO_ERRORS: ReadonlyMap<string, WalraftError> = new Map();
+
 const DISCOVERY: Call = {
   method: "GET",
   path: "/v1/cluster",
   isWrite: false,
   repeat: "always",
   purpose: "leader",
-  timeoutMs: DISCOVERY_MS_MAX,
+  ...fixedLimits(DISCOVERY_MS_MAX),
 };
 
 /** The state of a call across its attempts. */
@@ -82,9 +89,9 @@ interface Progress {
   /** The number of redirects to another cluster. They do not count as attempts. */
   hops: number;
   /** The nodes tried since the last backoff. */
-  readonly tried: Set<string>;
+  tried: readonly string[];
   /** The URLs that failed permanently, with their errors. */
-  readonly unusable: Map<string, WalraftError>;
+  unusable: ReadonlyMap<string, WalraftError>;
   attempts: number;
   /** The attempts that do not count toward the limit. */
   outageAttempts: number;
@@ -94,6 +101,11 @@ interface Progress {
   token: string | undefined;
   isTokenRefreshed: boolean;
 }
+
+type AttemptLimits = Pick<
+  Attempt,
+  "startMs" | "timeoutMs" | "remainingMs" | "signal" | "wantsStream" | "token" | "trace"
+>;
 
 interface Outcome {
   readonly url: string;
@@ -148,7 +160,13 @@ export class CallRunner {
 
   /** @throws WalraftError for every failure */
   async run(call: Call): Promise<Json> {
-    const outcome = await this.#run(call, false);
+    const trace = call.trace ?? new CallTrace();
+    let outcome: Outcome;
+    try {
+      outcome = await this.#runAttempts(call, false, trace);
+    } catch (error) {
+      throw trace.place(error);
+    }
     const response = outcome.response as Json;
     if (call.isWrite) noteWrite(call.path);
     if (typeof response.index !== "number") return response;
@@ -159,7 +177,7 @@ export class CallRunner {
 
   /** Resolves as soon as the response headers arrive. Throws only WalraftError. */
   async open(call: Call): Promise<Response> {
-    return (await this.#run(call, true)).response as Response;
+    return (await this.#openStream(call)).response as Response;
   }
 
   /**
@@ -174,10 +192,12 @@ export class CallRunner {
     const first = this.router.clusterOf(call);
     const preferred = staysOnNode ? first.streamUrl : undefined;
     first.streamUrl = undefined;
-    const { url, cluster, response } = await this.#run(
-      { ...call, accept: EVENTS, waits: true, preferred },
-      true,
-    );
+    const { url, cluster, response } = await this.#openStream({
+      ...call,
+      accept: EVENTS,
+      waits: true,
+      preferred,
+    });
     cluster.streamUrl = url;
     const { runtime } = this;
     try {
@@ -193,10 +213,10 @@ export class CallRunner {
     }
   }
 
-  async #run(call: Call, wantsStream: boolean): Promise<Outcome> {
+  async #openStream(call: Call): Promise<Outcome> {
     const trace = call.trace ?? new CallTrace();
     try {
-      return await this.#runAttempts(call, wantsStream, trace);
+      return await this.#runAttempts(call, true, trace);
     } catch (error) {
       throw trace.place(error);
     }
@@ -211,8 +231,8 @@ export class CallRunner {
       startMs,
       cluster: this.router.clusterOf(call),
       hops: 0,
-      tried: new Set(),
-      unusable: new Map(),
+      tried: [],
+      unusable: NO_ERRORS,
       attempts: 0,
       outageAttempts: 0,
       mayHaveCommitted: false,
@@ -227,14 +247,17 @@ export class CallRunner {
       // A stream must know the other nodes before its own node fails. A call that waited for a move must not wait
       // for discovery too.
       const seeksLeader = call.purpose === "leader" && call.preferred === undefined && progress.hops === 0;
-      if (seeksLeader || call.accept === EVENTS) await this.#maybeDiscover(progress);
-      const remainingMs = this.#remainingMs(progress);
+      let nowMs = this.runtime.nowMs();
+      if ((seeksLeader || call.accept === EVENTS) && this.#isDiscoveryDue(cluster, nowMs)) {
+        await this.#discover(progress, nowMs);
+        nowMs = this.runtime.nowMs();
+      }
+      const remainingMs = call.timeoutMs - (nowMs - startMs);
       if (remainingMs <= 0) {
         throw timedOut(progress, cluster.topology.urls, connectionLimitHint(this.runtime));
       }
-      const url = this.#nextNode(progress);
+      const url = this.#nextNode(progress, nowMs);
       progress.attempts++;
-      progress.tried.add(url);
       trace.attempts++;
       trace.node = url;
       const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
@@ -244,12 +267,21 @@ export class CallRunner {
         : undefined;
       const sent = call.atIndex === undefined ? call : { ...call, ...call.atIndex(required) };
       try {
-        const limits = { timeoutMs, remainingMs, signal, wantsStream, token: progress.token };
+        const limits = {
+          startMs: nowMs,
+          timeoutMs,
+          remainingMs,
+          signal,
+          wantsStream,
+          token: progress.token,
+          trace,
+        };
         const response = await this.#send(cluster, url, sent, limits);
         cluster.topology.onResponse(url);
         call.onNode?.(url, cluster);
         return { url, cluster, response, renew };
       } catch (error) {
+        progress.tried = [...progress.tried, url];
         if (isWalraftError(error, "unauthorized") && await this.#refreshToken(progress)) continue;
         const failure = await this.#reroute(error as WalraftError, progress);
         if (failure !== undefined) await this.#afterFailure(url, failure, progress);
@@ -267,7 +299,7 @@ export class CallRunner {
     if (isMoved && call.destroys === true) return notFollowed(error);
     if (database === undefined || !router.follows(call)) return error;
     if (isMoved) {
-      const limits = { timeoutMs: this.#remainingMs(progress), signal };
+      const limits = fixedLimits(this.#remainingMs(progress), signal);
       const failure = await router.follow(error, limits).catch((thrown: WalraftError) => thrown);
       if (failure !== undefined) return failure;
     } else if (cluster === router.routes.home) return error;
@@ -278,7 +310,7 @@ export class CallRunner {
     }
     if (++progress.hops > FREE_HOPS) return amended(error, { retry: "safe" });
     progress.attempts--;
-    progress.tried.clear();
+    progress.tried = [];
     return undefined;
   }
 
@@ -306,17 +338,45 @@ export class CallRunner {
     cluster: ClusterLink,
     url: string,
     call: Call,
-    limits: Pick<Attempt, "timeoutMs" | "remainingMs" | "signal" | "wantsStream" | "token">,
+    { startMs, timeoutMs, remainingMs, signal, wantsStream, token, trace }: AttemptLimits,
   ): Promise<Json | Response> {
-    const { answerBytesMax } = this.#options;
-    const isReplaced = call !== DISCOVERY && this.#options.discover && cluster.topology.leader === url
-      ? (signal: AbortSignal) => this.#isReplaced(cluster, url, limits.token, signal)
-      : undefined;
-    const probes = this.runtime.isolatesRequests ? new Probes(this.runtime) : this.#probes;
-    const isScoped = this.router.isPinned || call.isScoped === true;
-    const attempt = { url, call, isReplaced, answerBytesMax, cluster: cluster.known, probes, isScoped };
+    const { runtime } = this;
+    const isLeader = call !== DISCOVERY && this.#options.discover && cluster.topology.leader === url;
     // Spreading objects is slow in Node.js 20.
-    return sendAttempt(this.runtime, Object.assign(attempt, limits));
+    const attempt: Attempt = {
+      url,
+      call,
+      startMs,
+      timeoutMs,
+      remainingMs,
+      signal,
+      wantsStream,
+      token,
+      trace,
+      isReplaced: isLeader ? (signal) => this.#isReplaced(cluster, url, token, signal) : undefined,
+      answerBytesMax: this.#options.answerBytesMax,
+      cluster: cluster.known,
+      probes: runtime.isolatesRequests ? new Probes(runtime) : this.#probes,
+      isScoped: this.router.isPinned || call.isScoped === true,
+    };
+    const socket = this.#socketFor(attempt);
+    trace.httpReason = typeof socket === "string" ? socket : undefined;
+    return typeof socket === "string"
+      ? sendAttempt(runtime, attempt)
+      : sendOnSocket(runtime, socket, attempt);
+  }
+
+  /** Returns the socket for an attempt, or why it must use HTTP. */
+  #socketFor({ url, call, wantsStream, cluster, token }: Attempt): CallSocket | HttpReason {
+    const { callSockets } = this.runtime;
+    const { socket: choice, discover } = this.#options;
+    if (choice === false) return "disabled";
+    if (callSockets === undefined) return "runtime";
+    if (wantsStream || !isCarried(call)) return "call";
+    // A client without discovery, or a URL with a path, suggests a proxy that may route requests by their path.
+    const mayBeProxied = !discover || this.#isDiscoveryForbidden || url.includes("/", "https://".length);
+    if (mayBeProxied && choice !== true) return "proxy";
+    return callSockets.socketFor(url, cluster.id, token, choice === true);
   }
 
   /** Whether another node reports that the node at `url` has been replaced as leader. */
@@ -342,7 +402,7 @@ export class CallRunner {
     if (signal.aborted) throw cancelled(progress);
     const namedNewLeader = this.#learnFrom(cluster, url, error);
     const isUnusable = isUnusableIn(cluster, url, error);
-    if (isUnusable) progress.unusable.set(url, error);
+    if (isUnusable) progress.unusable = new Map(progress.unusable).set(url, error);
     if (cluster.topology.urls.every((each) => progress.unusable.has(each))) {
       throw finalError(
         error,
@@ -374,7 +434,7 @@ export class CallRunner {
     }
     if (plan.pauseMs === 0) return;
     // After the backoff, every node may be tried again.
-    progress.tried.clear();
+    progress.tried = [];
     await this.runtime.sleep(plan.pauseMs, signal);
   }
 
@@ -403,7 +463,7 @@ export class CallRunner {
 
   #freshNodes({ cluster, tried, unusable }: Progress, nowMs: number): number {
     return cluster.topology.urls.filter((url) =>
-      !tried.has(url) && !unusable.has(url) && !cluster.topology.isPaused(url, nowMs)
+      !tried.includes(url) && !unusable.has(url) && !cluster.topology.isPaused(url, nowMs)
     )
       .length;
   }
@@ -412,27 +472,27 @@ export class CallRunner {
    * Returns the best node that has not been tried since the last backoff. If all nodes have been tried,
    * returns the best of them.
    */
-  #nextNode({ call, cluster, tried, unusable, attempts }: Progress): string {
+  #nextNode({ call, cluster, tried, unusable, attempts }: Progress, nowMs: number): string {
     if (call.preferred !== undefined && attempts === 0) return call.preferred;
-    const order = cluster.topology.order(call.purpose, this.runtime.nowMs());
+    if (attempts === 0 && unusable.size === 0) return cluster.topology.first(call.purpose, nowMs);
+    const order = cluster.topology.order(call.purpose, nowMs);
     const usable = order.filter((url) => !unusable.has(url));
-    return (usable.find((url) => !tried.has(url)) ?? usable[0] ?? order[0]) as string;
+    return (usable.find((url) => !tried.includes(url)) ?? usable[0] ?? order[0]) as string;
   }
 
   #remainingMs({ call, startMs }: Progress): number {
     return call.timeoutMs - (this.runtime.nowMs() - startMs);
   }
 
-  /**
-   * Looks up the leader if it is unknown or due for a recheck. Any node accepts any call, so knowing the
-   * leader only saves a network hop.
-   */
-  async #maybeDiscover(progress: Progress): Promise<void> {
+  /** Whether the leader is unknown or due for a recheck. */
+  #isDiscoveryDue({ topology, lastDiscoveryMs }: ClusterLink, nowMs: number): boolean {
+    const pauseMs = topology.leader === undefined ? DISCOVERY_PAUSE_MS : DISCOVERY_REFRESH_MS;
+    return this.#options.discover && !this.#isDiscoveryForbidden && nowMs - lastDiscoveryMs >= pauseMs;
+  }
+
+  /** Looks up the leader. Any node accepts any call, so knowing the leader only saves a network hop. */
+  async #discover(progress: Progress, nowMs: number): Promise<void> {
     const { cluster, signal, token } = progress;
-    if (this.#isDiscoveryForbidden) return;
-    const nowMs = this.runtime.nowMs();
-    const pauseMs = cluster.topology.leader === undefined ? DISCOVERY_PAUSE_MS : DISCOVERY_REFRESH_MS;
-    if (!this.#options.discover || nowMs - cluster.lastDiscoveryMs < pauseMs) return;
     cluster.lastDiscoveryMs = nowMs;
     // Browsers log every rejected request as an error, so skip one that cannot succeed.
     this.#isDiscoveryForbidden = isProviderToken(token);
@@ -462,7 +522,8 @@ export class CallRunner {
     timeoutMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const limits = { timeoutMs, remainingMs: timeoutMs, signal, wantsStream: false, token };
+    const times = { startMs: this.runtime.nowMs(), timeoutMs, remainingMs: timeoutMs };
+    const limits = { ...times, signal, wantsStream: false, token, trace: { httpReason: undefined } };
     const { members, leaderHttpAddress } = toClusterInfo(await this.#send(cluster, url, DISCOVERY, limits));
     cluster.topology.onResponse(url);
     cluster.topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);

@@ -18,6 +18,7 @@ const WRITE: Call = {
   repeat: "if_refused",
   purpose: "leader",
   timeoutMs: 30_000,
+  ownTimeoutMs: undefined,
 };
 const KEYED: Call = { ...WRITE, repeat: "always", idempotencyKey: "k" };
 

@@ -6,19 +6,45 @@ const FRAMES_MAX = 24;
 /** An error that several calls share keeps the stack of the first one. */
 const placed = new WeakSet<object>();
 
+/** Recording a stack costs more than the rest of a short call, so a process records only this many per second. */
+const STACKS_PER_SECOND = 1_000;
+let stacksLeft = 0;
+let renewedMs = -Infinity;
+
+/** Why a request used HTTP instead of the call socket. See docs/reference/call-socket.md. */
+export type HttpReason =
+  | "disabled"
+  | "runtime"
+  | "fetch"
+  | "tracing"
+  | "timers"
+  | "proxy"
+  | "connecting"
+  | "rejected"
+  | "call"
+  | "size"
+  | "busy";
+
 /** Records where the application made a call, and what the call's requests took. */
 export class CallTrace {
   attempts = 0;
   /** The URL of the last attempt. */
   node: string | undefined;
+  /** Undefined if the last attempt used the call socket. */
+  httpReason: HttpReason | undefined;
   /** An error's own stack lacks any caller that did not `await` the call. */
-  readonly #site: Error = errorWithFrames(FRAMES_MAX);
+  readonly #site: Error | undefined;
+
+  /** @param isAwaited whether an unbroken chain of `await` leads from each use of `place` to the application */
+  constructor(isAwaited = false) {
+    this.#site = isAwaited && !takeStackBudget() ? undefined : errorWithFrames(FRAMES_MAX);
+  }
 
   /** Gives a WalraftError the stack of the call, and returns it. */
   place<Thrown>(error: Thrown): Thrown {
     if (!isWalraftError(error) || placed.has(error)) return error;
     placed.add(error);
-    const stack = String(this.#site.stack).replace(
+    const stack = String((this.#site ?? errorWithFrames(FRAMES_MAX)).stack).replace(
       /^.*(?:errorWithFrames|CallTrace|ReportedCall|members_initializer).*\n/gm,
       "",
     );
@@ -26,6 +52,17 @@ export class CallTrace {
     error.stack = stack.replace(/^Error:? ?$/m, () => String(error));
     return error;
   }
+}
+
+function takeStackBudget(): boolean {
+  if (stacksLeft === 0) {
+    const nowMs = performance.now();
+    // A fake clock can stand still or go back.
+    if (nowMs > renewedMs && nowMs < renewedMs + 1_000) return false;
+    [stacksLeft, renewedMs] = [STACKS_PER_SECOND, nowMs];
+  }
+  stacksLeft--;
+  return true;
 }
 
 export function errorWithFrames(count: number): Error {

@@ -1,6 +1,7 @@
 /** Tests retries across dead nodes, elections and unknown outcomes, using real requests and a manual clock. */
 import assert from "node:assert/strict";
 import { ManualRuntime } from "../../../tests/support/manual_runtime.ts";
+import { MemorySockets } from "../../../tests/support/memory_sockets.ts";
 import {
   answer,
   clusterResponse,
@@ -26,13 +27,15 @@ interface Scene extends AsyncDisposable {
 }
 
 /** Starts three nodes that reject every request until a test gives them responses to send. */
-function scene(): Scene {
+function scene(hasSockets = false): Scene {
   const nodes = [new ScriptedNode(), new ScriptedNode(), new ScriptedNode()] as const;
   const runtime = new ManualRuntime();
+  if (hasSockets) runtime.callSockets = new MemorySockets(() => runtime);
   return {
     nodes,
     runtime,
-    client: (options = {}, urls = nodes.map((node) => node.url)) => new Client(urls, options, runtime),
+    client: (options = {}, urls = nodes.map((node) => node.url)) =>
+      new Client(urls, { socket: true, ...options }, runtime),
     async [Symbol.asyncDispose]() {
       for (const node of nodes) await node[Symbol.asyncDispose]();
       assert.equal(runtime.timerCount, 0, "finished calls leave no timers running");
@@ -40,13 +43,21 @@ function scene(): Scene {
   };
 }
 
+function test(name: string, body: (scene: Scene) => Promise<void>): void {
+  for (const hasSockets of [false, true]) {
+    Deno.test(`${name} (${hasSockets ? "call socket" : "HTTP"})`, async () => {
+      await using s = scene(hasSockets);
+      await body(s);
+    });
+  }
+}
+
 const keys = (requests: readonly SeenRequest[]) =>
   requests.map((request) => request.headers.get("idempotency-key"));
 const bodies = (requests: readonly SeenRequest[]) =>
   requests.map((request) => new TextDecoder().decode(request.bytes));
 
-Deno.test("the first write discovers the leader, even if it is not among the given URLs", async () => {
-  await using s = scene();
+test("the first write discovers the leader, even if it is not among the given URLs", async (s) => {
   const [a, b, c] = s.nodes;
   a.script = () => clusterResponse(s.nodes, c);
   c.script = () => answer(WRITTEN);
@@ -57,8 +68,7 @@ Deno.test("the first write discovers the leader, even if it is not among the giv
   assert.deepEqual(client.nodes, { urls: s.nodes.map((node) => node.url), leader: c.url });
 });
 
-Deno.test("a write follows a leader hint immediately and keeps its idempotency key", async () => {
-  await using s = scene();
+test("a write follows a leader hint immediately and keeps its idempotency key", async (s) => {
   const [a, b] = s.nodes;
   a.script = () => failure("not_leader", { leader: b.address });
   b.script = () => answer(WRITTEN);
@@ -70,8 +80,7 @@ Deno.test("a write follows a leader hint immediately and keeps its idempotency k
   assert.equal(a.seen(EXECUTE).length, 1, "the next write goes straight to the leader");
 });
 
-Deno.test("periodic discovery notices a leadership transfer that caused no error", async () => {
-  await using s = scene();
+test("periodic discovery notices a leadership transfer that caused no error", async (s) => {
   const [a, b] = s.nodes;
   let leader = a;
   for (const node of s.nodes) {
@@ -87,8 +96,7 @@ Deno.test("periodic discovery notices a leadership transfer that caused no error
   assert.deepEqual([a.seen(EXECUTE).length, b.seen(EXECUTE).length], [2, 1]);
 });
 
-Deno.test("a call waits for an election with exponential backoff", async () => {
-  await using s = scene();
+test("a call waits for an election with exponential backoff", async (s) => {
   let rejections = 5;
   for (const node of s.nodes) node.script = () => rejections-- > 0 ? failure("no_leader") : answer(WRITTEN);
   await s.client({ discover: false }).database("main").execute("DELETE FROM t", [], {
@@ -97,8 +105,7 @@ Deno.test("a call waits for an election with exponential backoff", async () => {
   assert.deepEqual(s.runtime.pauses, [38, 75, 150, 300, 600]);
 });
 
-Deno.test("view_expired makes the client try each other node once, without backoff", async () => {
-  await using s = scene();
+test("view_expired makes the client try each other node once, without backoff", async (s) => {
   const [a, b, c] = s.nodes;
   for (const node of s.nodes) node.script = () => failure("view_expired", {}, 410);
   const db = s.client({ discover: false }).database("main");
@@ -114,8 +121,7 @@ Deno.test("view_expired makes the client try each other node once, without backo
   assert.ok(asked > 4, "nodes that lack the history are not marked as failed");
 });
 
-Deno.test("commit_unknown is retried with the same key and body", async () => {
-  await using s = scene();
+test("commit_unknown is retried with the same key and body", async (s) => {
   const [a] = s.nodes;
   let seen = 0;
   a.script = () => ++seen === 1 ? failure("commit_unknown", {}, 504) : answer({ ...WRITTEN, replayed: true });
@@ -128,8 +134,7 @@ Deno.test("commit_unknown is retried with the same key and body", async () => {
   assert.equal(new Set(bodies(a.seen(EXECUTE))).size, 1);
 });
 
-Deno.test("commit_unknown is not retried without an idempotency key", async () => {
-  await using s = scene();
+test("commit_unknown is not retried without an idempotency key", async (s) => {
   const [a] = s.nodes;
   a.script = () => failure("commit_unknown", {}, 504);
   const client = s.client({ discover: false, idempotencyKeys: false }, [a.url]);
@@ -145,8 +150,7 @@ Deno.test("commit_unknown is not retried without an idempotency key", async () =
   assert.equal(a.requests.length, 1);
 });
 
-Deno.test("a dead first URL costs reads and writes one attempt", async () => {
-  await using s = scene();
+test("a dead first URL costs reads and writes one attempt", async (s) => {
   const [a] = s.nodes;
   a.script = (request, node) =>
     request.path === "/v1/cluster"
@@ -159,8 +163,7 @@ Deno.test("a dead first URL costs reads and writes one attempt", async () => {
   assert.deepEqual(s.runtime.pauses, []);
 });
 
-Deno.test("a write without a key is not retried after a network error and reports mayHaveCommitted", async () => {
-  await using s = scene();
+test("a write without a key is not retried after a network error and reports mayHaveCommitted", async (s) => {
   const [a] = s.nodes;
   a.script = () => answer(WRITTEN);
   const client = s.client({ discover: false, idempotencyKeys: false }, [await deadUrl(), a.url]);
@@ -171,8 +174,7 @@ Deno.test("a write without a key is not retried after a network error and report
   assert.equal(a.requests.length, 0);
 });
 
-Deno.test("a failed TLS handshake is retried on another node but not on the same one", async () => {
-  await using s = scene();
+test("a failed TLS handshake is retried on another node but not on the same one", async (s) => {
   const [a, b] = s.nodes;
   b.script = () => answer(WRITTEN);
   const options = { discover: false, idempotencyKeys: false };
@@ -186,8 +188,7 @@ Deno.test("a failed TLS handshake is retried on another node but not on the same
   });
 });
 
-Deno.test("mayHaveCommitted reflects the first attempt even if the last one was rejected", async () => {
-  await using s = scene();
+test("mayHaveCommitted reflects the first attempt even if the last one was rejected", async (s) => {
   const [a] = s.nodes;
   let seen = 0;
   a.script = () => ++seen === 1 ? failure("commit_unknown", {}, 504) : failure("no_leader");
@@ -215,8 +216,7 @@ Deno.test("a read fails over when a node is stopping, stale, lagging or out of c
   }
 });
 
-Deno.test("stale reads are spread over all nodes and linearizable reads go to the leader", async () => {
-  await using s = scene();
+test("stale reads are spread over all nodes and linearizable reads go to the leader", async (s) => {
   for (const node of s.nodes) {
     node.script = (request) => request.path === QUERY ? answer(READ) : clusterResponse(s.nodes, s.nodes[1]);
   }
@@ -227,8 +227,7 @@ Deno.test("stale reads are spread over all nodes and linearizable reads go to th
   assert.deepEqual(s.nodes.map((node) => node.seen(QUERY).length), [2, 5, 2]);
 });
 
-Deno.test("retries stop at the attempt limit and before the timeout", async () => {
-  await using s = scene();
+test("retries stop at the attempt limit and before the timeout", async (s) => {
   for (const node of s.nodes) node.script = () => failure("no_leader");
   const rejected = (error: unknown) => isWalraftError(error, "no_leader") && !error.mayHaveCommitted;
   await assert.rejects(
@@ -243,8 +242,7 @@ Deno.test("retries stop at the attempt limit and before the timeout", async () =
   assert.ok(s.runtime.pauses.slice(3).reduce((sum, ms) => sum + ms, 0) < 1_000);
 });
 
-Deno.test("a write fails over from an unresponsive node with the same key", async () => {
-  await using s = scene();
+test("a write fails over from an unresponsive node with the same key", async (s) => {
   const [a, b] = s.nodes;
   a.script = silence;
   b.script = () => answer(WRITTEN);
@@ -259,8 +257,7 @@ Deno.test("a write fails over from an unresponsive node with the same key", asyn
   assert.deepEqual(keys(b.seen(EXECUTE)), ["key-1"]);
 });
 
-Deno.test("a call abandons an unresponsive leader as soon as another node reports a new one", async () => {
-  await using s = scene();
+test("a call abandons an unresponsive leader as soon as another node reports a new one", async (s) => {
   const [a, b, c] = s.nodes;
   let leader: ScriptedNode = a;
   for (const node of s.nodes) {
@@ -286,8 +283,7 @@ Deno.test("a call abandons an unresponsive leader as soon as another node report
   assert.deepEqual(keys(c.seen(EXECUTE)), ["key-2"]);
 });
 
-Deno.test("a call keeps waiting for a slow statement on a live node", async () => {
-  await using s = scene();
+test("a call keeps waiting for a slow statement on a live node", async (s) => {
   const [a, b] = s.nodes;
   const done = Promise.withResolvers<Response>();
   a.script = (request) => request.path === "/livez" ? answer({}) : done.promise;
@@ -307,8 +303,7 @@ Deno.test("a call keeps waiting for a slow statement on a live node", async () =
   assert.equal(b.requests.length, 0);
 });
 
-Deno.test("calls share one probe, and any response shows that the node is alive", async () => {
-  await using s = scene();
+test("calls share one probe, and any response shows that the node is alive", async (s) => {
   const [a, b] = s.nodes;
   const ends = Array.from({ length: 20 }, () => Promise.withResolvers<void>());
   a.script = async (request) =>
@@ -334,8 +329,7 @@ Deno.test("calls share one probe, and any response shows that the node is alive"
   assert.deepEqual([a.seen("/livez").length, b.requests.length], [3, 0]);
 });
 
-Deno.test("a request that an older node does not support fails over or reports that node", async () => {
-  await using s = scene();
+test("a request that an older node does not support fails over or reports that node", async (s) => {
   const [a, b] = s.nodes;
   a.script = ({ path }) =>
     path === EXECUTE
@@ -358,8 +352,7 @@ Deno.test("a request that an older node does not support fails over or reports t
   });
 });
 
-Deno.test("a call that gets no response times out", async () => {
-  await using s = scene();
+test("a call that gets no response times out", async (s) => {
   const [a] = s.nodes;
   a.script = silence;
   const arrived = a.next(EXECUTE);
@@ -391,8 +384,7 @@ Deno.test("aborting during backoff stops the retries", async () => {
   assert.equal(asked, 2);
 });
 
-Deno.test("a gateway error leaves a write's outcome unknown and is retried only with a key", async () => {
-  await using s = scene();
+test("a gateway error leaves a write's outcome unknown and is retried only with a key", async (s) => {
   const [a] = s.nodes;
   let seen = 0;
   const script: Script = () => ++seen === 1 ? new Response("Bad Gateway", { status: 502 }) : answer(WRITTEN);
@@ -405,8 +397,7 @@ Deno.test("a gateway error leaves a write's outcome unknown and is retried only 
   );
 });
 
-Deno.test("an invalid token is reported by the call, not by leader discovery", async () => {
-  await using s = scene();
+test("an invalid token is reported by the call, not by leader discovery", async (s) => {
   const [a] = s.nodes;
   a.script = () => failure("unauthorized", {}, 401);
   await assert.rejects(
@@ -416,8 +407,7 @@ Deno.test("an invalid token is reported by the call, not by leader discovery", a
   assert.deepEqual(a.requests.map((request) => request.path), ["/v1/cluster", EXECUTE]);
 });
 
-Deno.test("VACUUM is sent without an idempotency key", async () => {
-  await using s = scene();
+test("VACUUM is sent without an idempotency key", async (s) => {
   const [a] = s.nodes;
   a.script = () => answer(WRITTEN);
   const db = s.client({ discover: false }, [a.url]).database("main");
@@ -473,8 +463,7 @@ Deno.test("queryInto rejects with the error of its sink, and does not retry", as
   }
 });
 
-Deno.test("uploads and long writes without a key wait for a node that pauses", async () => {
-  await using s = scene();
+test("uploads and long writes without a key wait for a node that pauses", async (s) => {
   const [a] = s.nodes;
   const db = s.client({ discover: false, idempotencyKeys: false }).database("main");
   for (

@@ -28,6 +28,8 @@ export interface ProbeOptions {
   readonly patienceMs?: number | undefined;
   /** Whether to keep waiting for an unresponsive node until another node reports a different leader. */
   readonly outlastsPauses?: boolean;
+  /** How long the request has already waited. */
+  readonly waitedMs?: number;
 }
 
 type Verdict = "alive" | "unresponsive" | "replaced";
@@ -58,11 +60,12 @@ export class Probes {
   /** Records that the node responded to a request. */
   onResponse(url: string): void {
     this.#respondedMs.set(url, this.#runtime.nowMs());
-    this.#end(url, "alive");
+    if (this.#running.size > 0) this.#end(url, "alive");
   }
 
   /** Watches the node that a request was sent to. Returns a function that stops watching. */
-  watch({ url, isReplaced, onDead, outlastsPauses, patienceMs = PROBE_AFTER_MS }: ProbeOptions): () => void {
+  watch(options: ProbeOptions): () => void {
+    const { url, isReplaced, onDead, outlastsPauses, patienceMs = PROBE_AFTER_MS, waitedMs = 0 } = options;
     const runtime = this.#runtime;
     const listener = (verdict: Verdict): void => {
       const keepsWaiting = verdict === "alive" || (verdict === "unresponsive" && outlastsPauses);
@@ -75,7 +78,7 @@ export class Probes {
         stopTimer = runtime.startTimer(PROBE_AFTER_MS - unresponsiveMs, look);
       } else (this.#running.get(url) ?? this.#start(url, isReplaced)).listeners.add(listener);
     };
-    let stopTimer = runtime.startTimer(patienceMs, look);
+    let stopTimer = runtime.startTimer(Math.max(0, patienceMs - waitedMs), look);
     return () => {
       stopTimer();
       const listeners = this.#running.get(url)?.listeners;

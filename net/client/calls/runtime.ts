@@ -1,4 +1,5 @@
 import { RequestSockets } from "./request_sockets.ts";
+import { type CallSockets, NodeSockets } from "./socket/node_sockets.ts";
 import { NodePool } from "./transport/node_pool.ts";
 import { onAbort } from "./signals.ts";
 
@@ -13,6 +14,8 @@ export interface Runtime {
   readonly fetch: Fetch;
   /** Replaces `fetch` for buffered requests. It is set only in Node.js, and never with the `fetch` option. */
   readonly pool?: NodePool | undefined;
+  /** Carries SQL calls. It is set only in Node.js, and never with the `fetch` option. */
+  readonly callSockets?: CallSockets | undefined;
   /** Replaces `fetch` for requests that wait. It is set only in a browser, and never with a custom `fetch`. */
   readonly sockets?: RequestSockets;
   /**
@@ -91,14 +94,16 @@ export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Run
     const timer = setTimeout(callback, Math.min(ms, 2 ** 31 - 1));
     return () => clearTimeout(timer);
   };
+  const nowMs = (): number => performance.now();
   const runtime: Runtime = {
     // Next.js may replace the global function after the client is created.
     fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...init }),
     pool: customFetch === undefined ? NodePool.open((url, init) => runtime.fetch(url, init)) : undefined,
+    callSockets: customFetch === undefined ? NodeSockets.open({ nowMs, startTimer }) : undefined,
     resendsStrings: "Deno" in globalThis && isGlobalFetch,
     isolatesRequests: "WebSocketPair" in globalThis,
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,
-    nowMs: () => performance.now(),
+    nowMs,
     startTimer,
     sleep: (ms, signal) =>
       new Promise((resolve) => {

@@ -127,6 +127,12 @@ export class Topology {
       .map(({ node }) => node.url);
   }
 
+  /** Returns the first node of `order`, without sorting if that is the leader. */
+  first(purpose: "leader" | "any", nowMs: number): string {
+    const leader = purpose === "leader" ? this.#leader : undefined;
+    return leader !== undefined && !this.isPaused(leader, nowMs) ? leader : this.order(purpose, nowMs)[0]!;
+  }
+
   /** Whether the node is in backoff after a recent failure. */
   isPaused(url: string, nowMs: number): boolean {
     return this.#nodes.some((node) => node.url === url && node.retryAtMs > nowMs);

@@ -1,3 +1,4 @@
+import { fixedLimits } from "../calls/call_limits.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
 import { isWalraftError } from "../walraft_error.ts";
@@ -55,10 +56,7 @@ export class FleetPolls {
     this.#isRefreshing = true;
     await this.#attempt(async () => {
       const startMs = this.#runner.runtime.nowMs();
-      const fleet = await this.#runner.router.readFleet("stale", {
-        timeoutMs: REFRESH_MS,
-        signal: this.#signal,
-      });
+      const fleet = await this.#runner.router.readFleet("stale", fixedLimits(REFRESH_MS, this.#signal));
       // A lagging node may not know the fleet yet.
       if (fleet === undefined) return await this.#pause();
       this.#clusters = fleet.clusters.filter(({ state }) => state !== "left").map(({ name }) => name);

@@ -8,7 +8,7 @@ import type { ClusterLink } from "../calls/cluster_link.ts";
 import { type DatabaseInfo, toDatabaseInfo, toDatabaseInfos } from "../cluster/cluster_types.ts";
 import { SETTINGS_DATABASE } from "../database_patterns.ts";
 import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
-import type { CallLimits } from "./router.ts";
+import { type CallLimits, fixedLimits } from "../calls/call_limits.ts";
 
 /** One cluster's part of a page. */
 interface Part {
@@ -172,7 +172,7 @@ export class FleetListing {
   }
 
   get #limits(): CallLimits {
-    return { timeoutMs: Math.ceil(this.#deadlineMs - this.#runner.runtime.nowMs()), signal: this.#signal };
+    return fixedLimits(Math.ceil(this.#deadlineMs - this.#runner.runtime.nowMs()), this.#signal);
   }
 }
 

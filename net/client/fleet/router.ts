@@ -1,11 +1,10 @@
 /** Decides which cluster of a fleet receives a call, and follows moves. */
+import { type CallLimits, fixedLimits } from "../calls/call_limits.ts";
 import type { Call, Json } from "../calls/attempt.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
 import { type FleetInfo, toDatabaseLocation, toFleetInfo } from "../cluster/fleet_types.ts";
 import { amended, isWalraftError, type WalraftError } from "../walraft_error.ts";
 import { Routes } from "./routes.ts";
-
-export type CallLimits = Pick<Call, "timeoutMs" | "ownTimeoutMs" | "signal">;
 
 /** A database's former clusters each redirect once. A call that needs more hops than this waits for a backoff. */
 export const FREE_HOPS = 8;
@@ -81,7 +80,7 @@ export class Router {
     if (this.routes.of(database) === this.routes.home || this.#rechecking.has(database)) return;
     this.#rechecking.add(database);
     const path = `/v1/databases/${encodeURIComponent(database)}/location`;
-    await this.#ask(path, true, { timeoutMs: RECHECK_MS_MAX })
+    await this.#ask(path, true, fixedLimits(RECHECK_MS_MAX))
       .then((response) => this.routes.onLocation(database, toDatabaseLocation(response)), () => {});
     this.#rechecking.delete(database);
   }

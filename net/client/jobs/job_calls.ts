@@ -1,3 +1,4 @@
+import { fixedLimits } from "../calls/call_limits.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
@@ -32,7 +33,7 @@ export function jobCallsOf(
       isWrite: true,
       repeat: "always",
       purpose: "leader",
-      timeoutMs,
+      ...fixedLimits(timeoutMs),
     });
     const { rows } = (response.results as { rows: [[string]] }[]).at(-1)!;
     return readResult(rows[0][0]);

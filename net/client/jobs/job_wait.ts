@@ -1,3 +1,4 @@
+import { fixedLimits } from "../calls/call_limits.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
 import { FleetPolls } from "../fleet/fleet_polls.ts";
@@ -32,10 +33,9 @@ export function waitingAt(runner: CallRunner, path: string): WaitForJobs {
         isWrite: false,
         repeat: "always",
         purpose: "any",
-        timeoutMs: WAIT_MS + RESPONSE_MS,
+        ...fixedLimits(WAIT_MS + RESPONSE_MS, signal),
         patienceMs: PATIENCE_MS,
         waits: true,
-        signal,
       });
     } catch (error) {
       if (isWalraftError(error, "cancelled")) return;
@@ -64,10 +64,9 @@ export function waitingAcross(runner: CallRunner, databases: readonly string[]):
         purpose: "leader",
         cluster,
         isScoped: cluster !== undefined,
-        timeoutMs: WAIT_MS + RESPONSE_MS,
+        ...fixedLimits(WAIT_MS + RESPONSE_MS, signal),
         patienceMs: PATIENCE_MS,
         waits: true,
-        signal,
       });
       return response.databases as string[];
     };

@@ -1,4 +1,5 @@
 /** Carries all of a client's subscriptions in one cluster on one `POST /v1/live` stream. */
+import { fixedLimits } from "../calls/call_limits.ts";
 import type { Call, Json } from "../calls/attempt.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
@@ -150,8 +151,7 @@ export class LiveConnection {
       repeat: "always",
       purpose: "any",
       cluster: this.#cluster,
-      timeoutMs: this.#timeoutMs,
-      signal: stream.end.signal,
+      ...fixedLimits(this.#timeoutMs, stream.end.signal),
     };
     let failure: WalraftError;
     try {

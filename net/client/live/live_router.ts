@@ -1,4 +1,5 @@
 /** Keeps each of a client's subscriptions on the connection to its database's cluster. */
+import { fixedLimits } from "../calls/call_limits.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { ClusterLink } from "../calls/cluster_link.ts";
 import { pauseMs } from "../calls/retry.ts";
@@ -111,7 +112,7 @@ export class LiveRouter {
     progress.stop = () => stopped.abort();
     let failure: WalraftError | undefined = error;
     if (error.code === "database_moved" && !router.isPinned) {
-      failure = await router.follow(error, { timeoutMs: this.#timeoutMs, signal })
+      failure = await router.follow(error, fixedLimits(this.#timeoutMs, signal))
         .then(() => undefined, (thrown: WalraftError) => thrown);
     } else if (error.code === "wrong_cluster" && cluster !== router.routes.home) {
       router.routes.forget(cluster);

@@ -1,4 +1,5 @@
 /** Runs a transaction that cannot be one batch as a stream, over libSQL's pipeline protocol. */
+import { fixedLimits } from "../calls/call_limits.ts";
 import { CHECK_ORPHANS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Json } from "../calls/attempt.ts";
@@ -144,7 +145,7 @@ export class ServerTransaction implements OpenTransaction {
       } catch (error) {
         const follows = this.#cluster !== undefined && !router.isPinned && hops < FREE_HOPS;
         if (!follows || !isWalraftError(error, "database_moved")) throw error;
-        await router.follow(error, { timeoutMs, signal: options.signal });
+        await router.follow(error, fixedLimits(timeoutMs, options.signal));
       }
       this.#hasEnded = false;
       this.#url = this.#cluster = this.#holdsLock = undefined;
@@ -277,8 +278,7 @@ export class ServerTransaction implements OpenTransaction {
         preferred: this.#url,
         cluster: this.#cluster,
         onNode: (url, cluster) => [this.#url, this.#cluster] = [url, cluster],
-        timeoutMs: (options?.timeoutMs ?? 0) + ROUND_TRIP_MS,
-        signal: options?.signal,
+        ...fixedLimits((options?.timeoutMs ?? 0) + ROUND_TRIP_MS, options?.signal),
       });
       this.#baton = (response.baton ?? baton) as string | undefined;
       const list = response.results as PipelineResult[];

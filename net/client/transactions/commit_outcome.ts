@@ -11,7 +11,7 @@ export interface TransactionTarget extends QueryTarget {
   readonly key: string | undefined;
   /** The deadline, on the runtime's monotonic clock. */
   readonly deadlineMs: number;
-  /** See `Call.ownTimeoutMs`. */
+  /** See `CallLimits`. */
   readonly ownTimeoutMs: number | undefined;
   readonly signal: AbortSignal | undefined;
 }

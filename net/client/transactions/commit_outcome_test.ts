@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { atFirstCommit, ClientCluster } from "../../../tests/support/client_cluster.ts";
 import golden from "../../../tests/formats/v1/keyed_transaction.json" with { type: "json" };
+import { MemorySockets } from "../../../tests/support/memory_sockets.ts";
 import { metric } from "../../../tests/support/node_cluster.ts";
 import type { Fetch } from "../calls/runtime.ts";
 import { Client, type ClientOptions } from "../client.ts";
@@ -15,6 +16,7 @@ const NODE = "http://127.0.0.1:8001";
 
 function test(name: string, size: number, body: (fixture: ClientCluster) => Promise<void>) {
   Deno.test(name, () => ClientCluster.with(size, SCHEMA, body));
+  Deno.test(`${name} (call socket)`, () => ClientCluster.with(size, SCHEMA, body, true));
 }
 
 const values = async (db: Database) =>
@@ -23,7 +25,8 @@ const sleep = ({ runtime }: ClientCluster, ms: number) => runtime.sleep(ms, new 
 const failureOf = (work: Promise<unknown>) => work.then(() => assert.fail(), (error: WalraftError) => error);
 
 function through({ runtime }: ClientCluster, fetch: Fetch, options: ClientOptions = {}, urls = [NODE]) {
-  return new Client(urls, options, { ...runtime, fetch }).database("main");
+  const callSockets = runtime.callSockets && new MemorySockets(() => ({ ...runtime, fetch }));
+  return new Client(urls, { socket: true, ...options }, { ...runtime, fetch, callSockets }).database("main");
 }
 
 /** Inserts and returns the number of the run. */

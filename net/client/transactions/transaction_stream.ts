@@ -1,4 +1,5 @@
 /** Runs a multi-request transaction as a stream in libSQL's pipeline protocol (`net/protocols/hrana`). */
+import { fixedLimits } from "../calls/call_limits.ts";
 import type { Call, Json } from "../calls/attempt.ts";
 import { reported } from "../call_reports.ts";
 import { CallTrace } from "../calls/call_trace.ts";
@@ -141,7 +142,7 @@ export class TransactionStream {
     this.#hasChanges = false;
     await this.#close();
     this.#url = this.#cluster = undefined;
-    await runner.router.follow(error, { timeoutMs: deadlineMs - runner.runtime.nowMs(), signal }).catch(
+    await runner.router.follow(error, fixedLimits(deadlineMs - runner.runtime.nowMs(), signal)).catch(
       (failure) => {
         throw this.#end(failure, failure.retry === "safe");
       },

@@ -86,16 +86,26 @@ export function encodeParameter(value: SqlParameter, path: string): JsonValue {
   );
 }
 
+const SURROGATE = /[\ud800-\udfff]/;
+
+/** Whether a value is its own encoding. */
+function isPlainValue(value: SqlParameter): value is number | string {
+  if (typeof value === "string") return !SURROGATE.test(value);
+  return Number.isSafeInteger(value) && !Object.is(value, -0);
+}
+
 /** Encodes positional or named parameters. */
 export function encodeParameters(
   params: SqlParameters,
   path = "params",
 ): JsonValue[] | { [name: string]: JsonValue } {
   if (Array.isArray(params)) {
-    return Array.from(
-      params as readonly SqlParameter[],
-      (value, i) => encodeParameter(value, `${path}[${i}]`),
-    );
+    const encoded: JsonValue[] = [];
+    for (let i = 0; i < params.length; i++) {
+      const value = params[i] as SqlParameter;
+      encoded.push(isPlainValue(value) ? value : encodeParameter(value, `${path}[${i}]`));
+    }
+    return encoded;
   }
   const named = params as { readonly [name: string]: SqlParameter };
   // A plain object would lose a parameter called "__proto__".

@@ -24,6 +24,7 @@ const METHODS = {
     "dates",
     "onCall",
     "reportParams",
+    "socket",
   ]],
   query: [[...ROWS, ...READ]],
   live: [ROWS, READ],
@@ -65,7 +66,13 @@ const METHODS = {
 
 /** @throws WalraftError invalid_argument for a misspelled or unsupported option */
 export function checkOptions(method: keyof typeof METHODS, options: object): void {
+  if (isEmpty(options)) return;
   const [known, unsupported, lenient]: MethodOptions = METHODS[method];
   rejectMisspelled(method, options, known, unsupported);
   if (lenient !== undefined) warnMisspelled(method, options, lenient);
+}
+
+function isEmpty(options: object): boolean {
+  for (const _ in options) return false;
+  return true;
 }

@@ -12,7 +12,8 @@ import { JobWaits } from "../waits/job_waits.ts";
 import type { Principal } from "../../common/principal.ts";
 import { acceptedFormat } from "./response_encoding.ts";
 import { bearerToken, requireLocalClient } from "./auth.ts";
-import { type AppDeps, type ClientMatch, Exchange } from "./exchange.ts";
+import { type AppDeps, type ClientMatch, Exchange, requireCluster } from "./exchange.ts";
+import { acceptCalls, asksForCalls } from "./call_socket/handshake.ts";
 import { CrossOrigin } from "./cors.ts";
 import { EventStreams } from "./event_streams.ts";
 import { errorResponse } from "./error_response.ts";
@@ -297,6 +298,9 @@ class App {
     if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") return undefined;
     if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
     this.#crossOrigin.requireOwnPage(request);
+    if (asksForCalls(request)) {
+      return { extension: { name: "call_socket" }, response: acceptCalls(request, this.#access) };
+    }
     const own = upgradeToRequests(request, (each) => this.handle(each), this.#deps);
     if (own !== undefined) return { extension: { name: "websocket" }, response: Promise.resolve(own) };
     const admit = async (token: string | undefined): Promise<Principal> => {
@@ -315,7 +319,7 @@ class App {
     const { route } = match;
     const format = acceptedFormat(request.headers.get("accept"));
     const exchange = new Exchange(this.#deps, match, request, format, startMs);
-    if (route.needs !== "nothing") exchange.requireCluster();
+    if (route.needs !== "nothing") requireCluster(request, exchange.node.clusterId);
     if (route.takes === undefined) {
       requireNoBody(request);
       if (route.method === "POST") this.#crossOrigin.requireOwnPage(request);

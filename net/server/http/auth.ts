@@ -33,16 +33,20 @@ const PROXY_HEADERS = [
   "x-real-ip",
 ];
 
+/** Returns what shows that a proxy forwarded the request, or undefined. */
+export function proxySign({ version, headers }: HttpRequest): string | undefined {
+  // By default, nginx uses HTTP/1.0 and adds no proxy header. Other clients no longer use that version.
+  return version === "1.0" ? "HTTP/1.0" : PROXY_HEADERS.find((name) => headers.has(name));
+}
+
 /**
  * Throws NodeError if a request came from a proxy or a third-party web page. A node without a token listens
  * on loopback and grants full access. Only local programs should be able to use such a node.
  * @param allowsProxies if true, proxied requests are accepted and the host header may contain any IP address.
  * Domain names are still rejected.
  */
-export function requireLocalClient({ version, headers }: HttpRequest, allowsProxies: boolean): void {
-  // Treat HTTP/1.0 as a sign of a proxy. By default, nginx uses that version and adds no proxy header. Other
-  // clients no longer use HTTP/1.0.
-  const sign = version === "1.0" ? "HTTP/1.0" : PROXY_HEADERS.find((name) => headers.has(name));
+export function requireLocalClient(request: HttpRequest, allowsProxies: boolean): void {
+  const sign = proxySign(request);
   if (sign !== undefined && !allowsProxies) {
     throw new NodeError(
       "unauthorized",
@@ -53,7 +57,7 @@ export function requireLocalClient({ version, headers }: HttpRequest, allowsProx
   // Check the host header for two reasons. First, a web page can make its own domain resolve to 127.0.0.1 and
   // so appear to be same-origin (DNS rebinding). Second, a proxy may pass on the host header that it received
   // from its client.
-  const hostname = (headers.get("host") ?? "").replace(/:[0-9]*$/, "");
+  const hostname = (request.headers.get("host") ?? "").replace(/:[0-9]*$/, "");
   if (isLocalName(hostname, allowsProxies)) return;
   throw new NodeError(
     "bad_request",

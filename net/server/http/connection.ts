@@ -4,6 +4,7 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
 import type { ServedConnection } from "../../common/tcp/acceptor.ts";
+import { ServedSocket } from "./call_socket/served_socket.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
 import { UpgradedIo } from "./upgraded_io.ts";
 import { errorResponse } from "./error_response.ts";
@@ -83,6 +84,7 @@ export class HttpConnection implements ServedConnection {
   #isDraining = false;
   #isUpgraded = false;
   #isAdmitted = false;
+  #socket: ServedSocket | undefined;
   /** A client that repeats a request with other values often sends the same head, which is parsed only once. */
   #lastHead: RequestHead | undefined;
   readonly #admit = (): void => {
@@ -121,11 +123,13 @@ export class HttpConnection implements ServedConnection {
 
   expire(nowMs: Milliseconds): void {
     this.io.expire(nowMs);
+    this.#socket?.expire(nowMs);
   }
 
   /** Closes immediately if no request is in progress, and otherwise after the response. */
   drain(): void {
     this.#isDraining = true;
+    if (this.#socket !== undefined) return this.#socket.drain();
     if (this.io.phase === "idle" || this.io.phase === "lingering" || this.#isUpgraded) this.io.close();
   }
 
@@ -145,6 +149,7 @@ export class HttpConnection implements ServedConnection {
     }
     if (head === undefined) return false;
     const request = this.#openRequest(head);
+    io.enter("handling", Infinity);
     const result = this.#handle(request);
     // Start reading the next request now, in order to detect a client disconnect.
     if (request.isBodyRead && (result instanceof Promise || isStream(result.body))) io.readAhead();
@@ -156,9 +161,10 @@ export class HttpConnection implements ServedConnection {
       await response.upgrade(new UpgradedIo(this.io));
       return false;
     }
+    if (response.status === 101) return await this.#serveCalls(request, response);
     const endsStream = head.version === "1.0" && isStream(response.body) &&
       response.body.length === undefined;
-    const isShed = this.#openedMs < (this.#deps.shedsBeforeMs ?? -Infinity) || this.#isCrowded();
+    const isShed = this.#isShed() || this.#isCrowded();
     const closes = head.wantsClose || endsStream || isShed || this.#isDraining || !request.isBodyRead;
     await this.#send(response, {
       version: head.version,
@@ -169,6 +175,28 @@ export class HttpConnection implements ServedConnection {
     this.io.onEnded = undefined;
     if (!closes) return true;
     if (!request.isBodyRead) await this.io.linger(UNWANTED_BODY_MS, UNWANTED_BODY_BYTES);
+    return false;
+  }
+
+  #isShed(): boolean {
+    return this.#openedMs < (this.#deps.shedsBeforeMs ?? -Infinity);
+  }
+
+  /** Serves a call socket in this process, whichever process accepted its handshake. */
+  async #serveCalls(handshake: HttpRequest, { headers }: HttpResponse): Promise<false> {
+    const { clock, metrics, limits: { idleMsMax } } = this.#deps;
+    const connection = new UpgradedIo(this.io);
+    const head = ["HTTP/1.1 101 Switching Protocols", ...headers, "", ""].join("\r\n");
+    await connection.write(new TextEncoder().encode(head));
+    const socket = this.#socket = new ServedSocket(connection, handshake, {
+      handle: (request) => this.#handle(request),
+      isShed: () => this.#isShed(),
+      idleMsMax,
+      clock,
+      metrics,
+    });
+    if (this.#isDraining) socket.drain();
+    await socket.run().catch((error) => this.#deps.onFailure(error));
     return false;
   }
 
@@ -240,9 +268,8 @@ export class HttpConnection implements ServedConnection {
     return request;
   }
 
-  #handle(request: ConnectionRequest): MaybePromise<HttpResponse> {
+  #handle(request: HttpRequest): MaybePromise<HttpResponse> {
     const { metrics, handler } = this.#deps;
-    this.io.enter("handling", Infinity);
     const rejection = metrics.responses.refusal();
     if (rejection !== undefined) return errorResponse(rejection, "json");
     return attempt(() => handler(request), (response) => response, (error) => {

@@ -372,22 +372,21 @@ export class Exchange {
   get #isScoped(): boolean {
     return !this.node.hasFleetStore() || this.request.headers.get(SCOPE_HEADER) === "cluster";
   }
+}
 
-  /**
-   * Throws NodeError wrong_cluster if the caller expects a different cluster. A caller can send `?` as the
-   * expected ID to learn this cluster's ID.
-   */
-  requireCluster(): void {
-    const meant = this.request.headers.get(CLUSTER_HEADER);
-    const { clusterId } = this.node;
-    if (meant === undefined || meant === "?" || meant === clusterId) return;
-    throw new NodeError(
-      "wrong_cluster",
-      `Cannot serve a client of cluster ${
-        meant.slice(0, 100)
-      }: this node belongs to cluster ${clusterId}; nothing was done`,
-    );
-  }
+/**
+ * Throws NodeError wrong_cluster if the caller expects a different cluster. A caller can send `?` as the
+ * expected ID to learn this cluster's ID.
+ */
+export function requireCluster({ headers }: HttpRequest, clusterId: string): void {
+  const meant = headers.get(CLUSTER_HEADER);
+  if (meant === undefined || meant === "?" || meant === clusterId) return;
+  throw new NodeError(
+    "wrong_cluster",
+    `Cannot serve a client of cluster ${
+      meant.slice(0, 100)
+    }: this node belongs to cluster ${clusterId}; nothing was done`,
+  );
 }
 
 const CLUSTER_HEADER = "walraft-cluster";

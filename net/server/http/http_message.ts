@@ -83,6 +83,7 @@ export interface UpgradedConnection {
 }
 
 export interface HttpResponse {
+  /** Without `upgrade`, status 101 turns the connection into a call socket. */
   readonly status: number;
   /**
    * Complete header lines without line endings, such as `content-type: application/json`. The server adds the

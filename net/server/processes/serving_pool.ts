@@ -201,7 +201,8 @@ export class ServingPool {
       main: (now.cpuMs - last.cpuMs) / elapsedMs,
       serving: this.#listening.map(({ load }) => load),
       requestRate: (now.requests - last.requests) / elapsedMs * 1_000,
-      connections: metrics.connections,
+      // A call socket does the work of many connections.
+      connections: Math.max(metrics.connections, metrics.inFlight),
       connectionRate: (now.connections - last.connections) / elapsedMs * 1_000,
     });
   }

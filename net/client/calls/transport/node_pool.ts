@@ -20,26 +20,25 @@ const DISPATCHER_KEYS = {
 /** Other dispatchers may mock a request or resend it, and treat a string differently from the stream of `fetch`. */
 const PLAIN_DISPATCHERS: ReadonlySet<string> = new Set(["Agent", "ProxyAgent", "EnvHttpProxyAgent"]);
 /** `fetch` trims, encodes, normalizes or rejects other values and paths. */
-const PLAIN_VALUE = /^[!-~](?:[ -~]*[!-~])?$/;
+export const PLAIN_VALUE = /^[!-~](?:[ -~]*[!-~])?$/;
 const PLAIN_PATH = /^(?:\/\w[\w.-]*)+(?:\?[\w=&%.-]+)?$/;
 /** More than the nodes of a large fleet. Further URLs use `fetch`. */
 const URLS_MAX = 1_024;
+
+let checkedFetch: unknown;
+let isStockFetch = false;
 
 export class NodePool {
   readonly #zlib: Zlib;
   readonly #fetch: (url: string, init: RequestInit) => Promise<Response>;
   /** By node URL. The value is undefined until `fetch` has shown how it would send a request there. */
   readonly #habits = new Map<string, FetchHabits | undefined>();
-  #checkedFetch: unknown;
-  #isStockFetch = false;
 
   /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
   static open(fetch: (url: string, init: RequestInit) => Promise<Response>): NodePool | undefined {
-    const { process: node } = globalThis as { readonly process?: NodeProcess };
-    if ("Deno" in globalThis || !KNOWN_VERSIONS.test(node?.versions?.undici ?? "")) return undefined;
+    if (knownUndici() === undefined) return undefined;
     // An import would make bundlers look for this module in browsers too.
-    const zlib = node?.getBuiltinModule?.("node:zlib");
-    return zlib && new NodePool(zlib, fetch);
+    return new NodePool(nodeProcess()!.getBuiltinModule!("node:zlib"), fetch);
   }
 
   constructor(zlib: Zlib, fetch: (url: string, init: RequestInit) => Promise<Response>) {
@@ -51,20 +50,11 @@ export class NodePool {
   transportFor(url: string, path: string, { headers, body = "" }: NodeRequest): Transport | undefined {
     const isPlain = typeof body === "string" && PLAIN_PATH.test(path) &&
       Object.values(headers).every((value) => PLAIN_VALUE.test(value));
-    if (!isPlain || !this.#hasStockFetch()) return undefined;
+    if (!isPlain || !hasStockFetch()) return undefined;
     const habits = this.#habits.get(url);
     if (habits === undefined) return void this.#observeFetch(url);
-    const dispatcher: Dispatcher | undefined = Reflect.get(globalThis, DISPATCHER_KEYS[habits.version]);
-    return isPlainDispatcher(dispatcher) ? poolTransport(dispatcher, habits, this.#zlib) : undefined;
-  }
-
-  /** A mock or a framework can replace `fetch` at any time, and can disguise it with its own `toString`. */
-  #hasStockFetch(): boolean {
-    const { fetch } = globalThis;
-    if (fetch === this.#checkedFetch) return this.#isStockFetch;
-    this.#checkedFetch = fetch;
-    this.#isStockFetch = Function.prototype.toString.call(fetch).includes("internal/deps/undici");
-    return this.#isStockFetch;
+    const dispatcher = globalDispatcher(habits.version);
+    return dispatcher && poolTransport(dispatcher, habits, this.#zlib);
   }
 
   /** The headers of `fetch` vary by version and scheme, so this copies them from a request that is never sent. */
@@ -85,8 +75,31 @@ export class NodePool {
   }
 }
 
-/** `compose()` keeps the class, but replaces the method. */
-function isPlainDispatcher(dispatcher: Dispatcher | undefined): dispatcher is Dispatcher {
-  return dispatcher !== undefined && PLAIN_DISPATCHERS.has(dispatcher.constructor?.name) &&
+function nodeProcess(): NodeProcess | undefined {
+  return "Deno" in globalThis ? undefined : (globalThis as { readonly process?: NodeProcess }).process;
+}
+
+/** Returns the major version of the undici behind `fetch`, if this is a Node.js whose pool can be used. */
+export function knownUndici(): number | undefined {
+  const node = nodeProcess();
+  const version = node?.versions?.undici ?? "";
+  return KNOWN_VERSIONS.test(version) && node?.getBuiltinModule ? parseInt(version) : undefined;
+}
+
+/** A mock or a framework can replace `fetch` at any time, and can disguise it with its own `toString`. */
+export function hasStockFetch(): boolean {
+  const { fetch } = globalThis;
+  if (fetch === checkedFetch) return isStockFetch;
+  checkedFetch = fetch;
+  return isStockFetch = typeof fetch === "function" &&
+    Function.prototype.toString.call(fetch).includes("internal/deps/undici");
+}
+
+/** Returns the dispatcher behind `fetch`, unless it may mock or resend a request. */
+export function globalDispatcher(version: FetchHabits["version"]): Dispatcher | undefined {
+  const dispatcher: Dispatcher | undefined = Reflect.get(globalThis, DISPATCHER_KEYS[version]);
+  // `compose()` keeps the class, but replaces the method.
+  const isPlain = dispatcher !== undefined && PLAIN_DISPATCHERS.has(dispatcher.constructor?.name) &&
     dispatcher.dispatch === Object.getPrototypeOf(dispatcher).dispatch;
+  return isPlain ? dispatcher : undefined;
 }

@@ -7,6 +7,8 @@ interface DispatchOptions extends Pick<NodeRequest, "method" | "headers"> {
   readonly path: string;
   readonly body: unknown;
   readonly maxRedirections: 0;
+  readonly upgrade?: string;
+  readonly headersTimeout?: number;
 }
 
 export interface Dispatcher {
@@ -123,7 +125,7 @@ function handlerV2(exchange: PoolExchange): object {
 }
 
 /** @param raw names and values in turn, as Node.js buffers */
-function findHeader(raw: readonly Uint8Array[], name: string): string | null {
+export function findHeader(raw: readonly Uint8Array[], name: string): string | null {
   const values = raw.filter((_, at) =>
     at % 2 === 1 && raw[at - 1]!.length === name.length && String(raw[at - 1]).toLowerCase() === name
   );

@@ -1,0 +1,73 @@
+/** Encodes a socket's entries into messages. */
+import { CALL_LIMITS, ENTRY_HEAD_BYTES, EntryKind, writeEntryHead } from "../../../common/call_messages.ts";
+import { FRAME_HEAD_BYTES_MAX, frameAround, Opcode } from "../../../common/websocket_frames.ts";
+
+export interface OutgoingCall {
+  readonly id: number;
+  /** The target, followed by a space and the idempotency key if there is one. It must be ASCII. */
+  readonly head: string;
+  readonly body: string;
+  readonly token: string | undefined;
+}
+
+/** A call whose head, body and token together are longer than this uses HTTP. */
+export const CALL_LENGTH_MAX = 16 * 1024;
+/** Below this size, a message has space for any call as UTF-8. */
+const FULL_BYTES = CALL_LIMITS.messageBytesMax - 4 * CALL_LENGTH_MAX;
+
+/** All sockets share these. They are created on first use, because a procedure can import this module. */
+let scratch: Uint8Array | undefined;
+let utf8: InstanceType<typeof TextEncoder> | undefined;
+let masks: Uint32Array<ArrayBuffer> | undefined;
+let masksLeft = 0;
+
+export function nextMask(): number {
+  masks ??= new Uint32Array(256);
+  if (masksLeft === 0) masksLeft = crypto.getRandomValues(masks).length;
+  return masks[--masksLeft]!;
+}
+
+/** A message must be taken before any other code runs, because all writers share one buffer. */
+export class CallWriter {
+  readonly #bytes = scratch ??= new Uint8Array(FRAME_HEAD_BYTES_MAX + CALL_LIMITS.messageBytesMax);
+  readonly #utf8 = utf8 ??= new TextEncoder();
+  #end = FRAME_HEAD_BYTES_MAX;
+  /** The token that the node uses for the next call. */
+  #token: string | undefined;
+
+  /** @param token the handshake's token */
+  constructor(token: string | undefined) {
+    this.#token = token;
+  }
+
+  get isEmpty(): boolean {
+    return this.#end === FRAME_HEAD_BYTES_MAX;
+  }
+
+  get isFull(): boolean {
+    return this.#end >= FULL_BYTES;
+  }
+
+  addCall({ id, head, body, token }: OutgoingCall): void {
+    if (token !== this.#token) this.#add(EntryKind.token, 0, 0, token ?? "");
+    this.#token = token;
+    this.#add(EntryKind.call, id, head.length, head + body);
+  }
+
+  addCancel(id: number): void {
+    this.#add(EntryKind.cancel, id, 0, "");
+  }
+
+  /** Returns the message as a WebSocket frame. */
+  take(): Uint8Array {
+    const bytes = this.#bytes.slice(0, this.#end);
+    this.#end = FRAME_HEAD_BYTES_MAX;
+    return frameAround(bytes, Opcode.binary, nextMask());
+  }
+
+  #add(kind: number, id: number, detail: number, payload: string): void {
+    const start = this.#end + ENTRY_HEAD_BYTES;
+    const end = this.#end = start + this.#utf8.encodeInto(payload, this.#bytes.subarray(start)).written;
+    writeEntryHead(this.#bytes, { kind, id, detail, start, end });
+  }
+}

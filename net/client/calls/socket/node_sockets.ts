@@ -1,0 +1,115 @@
+/** Provides call sockets in Node.js, unless something in the process expects to see HTTP requests. */
+import type { HttpReason } from "../call_trace.ts";
+import type { Runtime } from "../runtime.ts";
+import { globalDispatcher, hasStockFetch, knownUndici, PLAIN_VALUE } from "../transport/node_pool.ts";
+import type { Dispatcher } from "../transport/pool_transport.ts";
+import type { CallSocket } from "./call_socket.ts";
+import { type NodeModules, openSocket } from "./node_handshake.ts";
+import { SocketOpener } from "./socket_opener.ts";
+
+/** One client's access to call sockets. */
+export interface CallSockets {
+  /**
+   * Returns an open socket to the node, or why the call must use HTTP.
+   * @param isForced whether the application asked for the socket, despite tracing, a wrapped `fetch` or a proxy
+   */
+  socketFor(
+    url: string,
+    clusterId: string | undefined,
+    token: string | undefined,
+    isForced: boolean,
+  ): CallSocket | HttpReason;
+  /** Closes the sockets that no other client has used, after their calls have ended. */
+  close(): void;
+}
+
+/** More than the nodes of a large fleet. Beyond this, the oldest opener is no longer shared. */
+const OPENERS_MAX = 1_024;
+
+/** By node URL and cluster ID. All clients of a process share the sockets, because some programs make one per request. */
+const shared = new Map<string, SocketOpener<Dispatcher>>();
+
+let checkedTimeout: unknown;
+let isStockTimeout = false;
+
+export class NodeSockets implements CallSockets {
+  readonly #node: NodeModules;
+  readonly #runtime: Pick<Runtime, "nowMs" | "startTimer">;
+  readonly #version: 1 | 2;
+  /** Tracing libraries subscribe to this channel. */
+  readonly #requests: { readonly hasSubscribers: boolean };
+  /** The openers that this client has used, by node URL. */
+  readonly #used = new Map<
+    string,
+    { readonly clusterId: string; readonly opener: SocketOpener<Dispatcher> }
+  >();
+  #plainToken: string | undefined;
+
+  /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
+  static open(runtime: Pick<Runtime, "nowMs" | "startTimer">): NodeSockets | undefined {
+    const undici = knownUndici();
+    if (undici === undefined) return undefined;
+    return new NodeSockets(Reflect.get(globalThis, "process") as NodeModules, runtime, undici < 8 ? 1 : 2);
+  }
+
+  constructor(node: NodeModules, runtime: Pick<Runtime, "nowMs" | "startTimer">, version: 1 | 2) {
+    this.#node = node;
+    this.#runtime = runtime;
+    this.#version = version;
+    this.#requests = node.getBuiltinModule("node:diagnostics_channel").channel("undici:request:create");
+  }
+
+  socketFor(
+    url: string,
+    clusterId: string | undefined,
+    token: string | undefined,
+    isForced: boolean,
+  ): CallSocket | HttpReason {
+    if (!isForced && !hasStockFetch()) return "fetch";
+    if (!isForced && this.#requests.hasSubscribers) return "tracing";
+    if (!hasStockTimeout()) return "timers";
+    if (clusterId === undefined) return "connecting";
+    const dispatcher = globalDispatcher(this.#version);
+    if (dispatcher === undefined) return "fetch";
+    if (!this.#isPlain(token)) return "call";
+    const opener = this.#openerOf(url, clusterId);
+    const socket = opener.current(dispatcher, isForced);
+    if (typeof socket !== "string") return socket;
+    const [node, runtime, version] = [this.#node, this.#runtime, this.#version];
+    const open = () => openSocket({ node, runtime, dispatcher, version, url, clusterId, token });
+    opener.onMissed(runtime.nowMs(), isForced, open);
+    return socket;
+  }
+
+  close(): void {
+    for (const { opener } of this.#used.values()) if (--opener.userCount === 0) opener.close();
+    this.#used.clear();
+  }
+
+  /** `fetch` trims or rejects other tokens. */
+  #isPlain(token: string | undefined): boolean {
+    if (token === undefined || token === this.#plainToken) return true;
+    if (typeof token !== "string" || !PLAIN_VALUE.test(token)) return false;
+    this.#plainToken = token;
+    return true;
+  }
+
+  #openerOf(url: string, clusterId: string): SocketOpener<Dispatcher> {
+    const used = this.#used.get(url);
+    if (used?.clusterId === clusterId) return used.opener;
+    const key = `${url} ${clusterId}`;
+    const opener = shared.get(key) ?? new SocketOpener();
+    const [oldest] = shared.set(key, opener).keys();
+    if (shared.size > OPENERS_MAX) shared.delete(oldest!);
+    opener.userCount++;
+    this.#used.set(url, { clusterId, opener });
+    return opener;
+  }
+}
+
+/** Calls on a socket share a timer, which could belong to a fake clock that the test has since removed. */
+function hasStockTimeout(): boolean {
+  if (setTimeout === checkedTimeout) return isStockTimeout;
+  checkedTimeout = setTimeout;
+  return isStockTimeout = Function.prototype.toString.call(setTimeout).includes("new Timeout(");
+}

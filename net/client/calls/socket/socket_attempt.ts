@@ -1,0 +1,153 @@
+/** Sends one attempt on a call socket, under the same rules as `sendAttempt`. */
+import { CARRIED_TARGET } from "../../../common/call_messages.ts";
+import { amended } from "../../walraft_error.ts";
+import {
+  type Attempt,
+  type Call,
+  type Json,
+  outlastsPauses,
+  sendAttempt,
+  toFailure,
+  toResponse,
+  watchAttempt,
+} from "../attempt.ts";
+import { joinedText, responseTooLarge } from "../bounded_body.ts";
+import type { HttpReason } from "../call_trace.ts";
+import type { Runtime } from "../runtime.ts";
+import { onAbort } from "../signals.ts";
+import { PLAIN_VALUE } from "../transport/node_pool.ts";
+import { type CallSocket, TICK_MS, type Waiter } from "./call_socket.ts";
+import { CALL_LENGTH_MAX } from "./call_writer.ts";
+
+/** Whether a socket could carry the call. A call that must outlast a network pause needs its own connection. */
+export function isCarried(call: Call): boolean {
+  const { method, path, idempotencyKey: key, waits, openSink, accept } = call;
+  if (method !== "POST" || waits || openSink !== undefined || accept !== undefined) return false;
+  const isPlainKey = key === undefined || (typeof key === "string" && PLAIN_VALUE.test(key));
+  return isPlainKey && CARRIED_TARGET.test(path) && !outlastsPauses(call);
+}
+
+/**
+ * Resolves with the parsed response. A call that the socket cannot take, or that the node did not start, is sent over
+ * HTTP as part of the same attempt.
+ * @throws WalraftError for every failure
+ */
+export function sendOnSocket(runtime: Runtime, socket: CallSocket, attempt: Attempt): Promise<Json> {
+  return new Promise((resolve, reject) =>
+    new SocketAttempt(runtime, socket, attempt, resolve, reject).start()
+  );
+}
+
+class SocketAttempt implements Waiter {
+  id = 0;
+  isSent = false;
+  readonly head: string;
+  body = "";
+  readonly token: string | undefined;
+  readonly #runtime: Runtime;
+  readonly #socket: CallSocket;
+  readonly #attempt: Attempt;
+  readonly #resolve: (response: Json | Promise<Json>) => void;
+  readonly #reject: (error: unknown) => void;
+  readonly #chunks: Uint8Array[] = [];
+  #receivedBytes = 0;
+  #stopListening: (() => void) | undefined;
+  #stopWatching: (() => void) | undefined;
+  #hasEnded = false;
+
+  constructor(
+    runtime: Runtime,
+    socket: CallSocket,
+    attempt: Attempt,
+    resolve: (response: Json | Promise<Json>) => void,
+    reject: (error: unknown) => void,
+  ) {
+    const { path, idempotencyKey: key } = attempt.call;
+    this.head = key === undefined ? path : `${path} ${key}`;
+    this.token = attempt.token;
+    this.#runtime = runtime;
+    this.#socket = socket;
+    this.#attempt = attempt;
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+
+  start(): void {
+    const { call, signal, remainingMs, timeoutMs, token = "" } = this.#attempt;
+    try {
+      this.body = call.body?.(remainingMs) as string;
+      if (signal.aborted) throw signal.reason;
+    } catch (error) {
+      return this.#fail(undefined, error);
+    }
+    if (this.head.length + this.body.length + token.length > CALL_LENGTH_MAX) return this.#useHttp("size");
+    if (this.#socket.isFull) return this.#useHttp("busy");
+    this.#stopListening = onAbort(signal, () => this.#abandon(signal.reason));
+    this.#socket.send(this);
+    if (!(timeoutMs > 2 * TICK_MS)) this.onTick();
+  }
+
+  onTick(): void {
+    if (this.#stopWatching !== undefined || this.#hasEnded) return;
+    const waitedMs = this.#runtime.nowMs() - this.#attempt.startMs;
+    this.#stopWatching = watchAttempt(this.#runtime, this.#attempt, waitedMs, (reason) => {
+      this.#abandon(reason);
+      this.#socket.retireIfSilent();
+    });
+  }
+
+  onPart(status: number, bytes: Uint8Array): void {
+    const { url, probes, answerBytesMax } = this.#attempt;
+    probes.onResponse(url);
+    this.#chunks.push(bytes);
+    this.#receivedBytes += bytes.length;
+    if (this.#receivedBytes > answerBytesMax) {
+      this.#abandon(undefined, responseTooLarge(answerBytesMax, status));
+    }
+  }
+
+  onResponse(status: number, bytes: Uint8Array): void {
+    this.onPart(status, bytes);
+    if (this.#hasEnded) return;
+    this.#end();
+    try {
+      this.#resolve(toResponse(this.#attempt, status, joinedText(this.#chunks)));
+    } catch (error) {
+      this.#reject(error);
+    }
+  }
+
+  onUnserved(): void {
+    if (!this.#hasEnded) this.#useHttp("busy");
+  }
+
+  onLost(error: Error): void {
+    this.#fail(undefined, error);
+  }
+
+  #useHttp(reason: HttpReason): void {
+    this.#end();
+    const { call, trace, timeoutMs, startMs } = this.#attempt;
+    const nowMs = this.#runtime.nowMs();
+    trace.httpReason = reason;
+    const rest = { call: { ...call, body: () => this.body }, timeoutMs: timeoutMs - (nowMs - startMs) };
+    this.#resolve(sendAttempt(this.#runtime, { ...this.#attempt, ...rest }) as Promise<Json>);
+  }
+
+  #abandon(reason: unknown, error: unknown = reason): void {
+    this.#socket.cancel(this);
+    this.#fail(reason, error);
+  }
+
+  #fail(reason: unknown, error: unknown): void {
+    this.#end();
+    const failure = toFailure(this.#attempt, reason, error, {});
+    this.#reject(this.isSent ? failure : amended(failure, { retry: "safe", mayHaveCommitted: false }));
+  }
+
+  #end(): void {
+    this.#hasEnded = true;
+    this.#stopListening?.();
+    this.#stopWatching?.();
+  }
+}

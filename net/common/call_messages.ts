@@ -1,0 +1,81 @@
+/**
+ * The messages of the call socket, which carries many concurrent HTTP requests on one WebSocket. For the format, see
+ * docs/reference/call-socket.md.
+ */
+import { InvalidMessage } from "./websocket_frames.ts";
+
+export const CALLS_PATH = "/v1/calls";
+/** The WebSocket subprotocol, which is also the format's version. */
+export const CALLS_PROTOCOL = "walraft-calls1";
+/** In the handshake's response, this header names the request header that showed a proxy. */
+export const PROXIED_HEADER = "walraft-proxied";
+
+/** These limits are part of the format, so changing one needs a new version. */
+export const CALL_LIMITS = {
+  /** The maximum size of a message in either direction. A message is handled without yielding. */
+  messageBytesMax: 128 * 1024,
+  /** The maximum number of unfinished calls on a socket. The node declines further ones. */
+  callsMax: 1_024,
+} as const;
+
+/** The targets of the `POST` requests that a socket carries. Their responses are JSON, and are never streams. */
+export const CARRIED_TARGET =
+  /^\/v1\/databases\/\w[\w.-]*\/(?:query|execute|batch|v3\/pipeline|call\/\w+\/\w+)(?:\?[\w=&%.-]+)?$/;
+
+export const EntryKind = {
+  // From the client.
+  call: 1,
+  token: 2,
+  cancel: 3,
+  // From the node.
+  response: 4,
+  part: 5,
+  declined: 6,
+  closing: 7,
+} as const;
+
+/** An entry's kind (1 byte), ID (4), detail (2) and payload length (4). */
+export const ENTRY_HEAD_BYTES = 11;
+
+export interface Entry {
+  readonly kind: number;
+  readonly id: number;
+  /** The length of a call's head, or the status of a response. */
+  readonly detail: number;
+  /** The position of the payload in the message. */
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Writes an entry's head before its payload. */
+export function writeEntryHead(bytes: Uint8Array, { kind, id, detail, start, end }: Entry): void {
+  const at = start - ENTRY_HEAD_BYTES;
+  bytes[at] = kind;
+  writeNumber(bytes, at + 1, 4, id);
+  writeNumber(bytes, at + 5, 2, detail);
+  writeNumber(bytes, at + 7, 4, end - start);
+}
+
+/** @throws InvalidMessage if the message ends inside an entry */
+export function readEntries(message: Uint8Array): Entry[] {
+  const entries: Entry[] = [];
+  for (let at = 0; at < message.length;) {
+    const start = at + ENTRY_HEAD_BYTES;
+    const end = start > message.length ? start : start + readNumber(message, at + 7, 4);
+    if (end > message.length) throw new InvalidMessage("a message ends inside an entry");
+    const id = readNumber(message, at + 1, 4);
+    entries.push({ kind: message[at]!, id, detail: readNumber(message, at + 5, 2), start, end });
+    at = end;
+  }
+  return entries;
+}
+
+function writeNumber(bytes: Uint8Array, at: number, size: number, value: number): void {
+  for (let count = 0; count < size; count++) bytes[at + count] = value >>> (8 * (size - 1 - count));
+}
+
+function readNumber(bytes: Uint8Array, at: number, size: number): number {
+  let value = 0;
+  for (let count = 0; count < size; count++) value = value * 256 + bytes[at + count]!;
+  return value;
+}

@@ -1,0 +1,51 @@
+/** Accepts a call socket. The process that has the connection then serves it; see `HttpConnection`. */
+import { createHash } from "node:crypto";
+import { NodeError } from "../../../../core/base/errors.ts";
+import { CALLS_PATH, CALLS_PROTOCOL, PROXIED_HEADER } from "../../../common/call_messages.ts";
+import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
+import type { Access } from "../../access/access.ts";
+import { bearerToken, proxySign } from "../auth.ts";
+import { requireCluster } from "../exchange.ts";
+import type { HttpRequest, HttpResponse } from "../http_message.ts";
+
+/** 16 bytes in base64. */
+const KEY = /^[A-Za-z0-9+/]{22}==$/;
+
+export function asksForCalls({ method, path }: HttpRequest): boolean {
+  return method === "GET" && path === CALLS_PATH;
+}
+
+/**
+ * Authenticates the handshake like any other request. The caller must have checked its origin.
+ * @throws NodeError
+ */
+export async function acceptCalls(handshake: HttpRequest, access: Access): Promise<HttpResponse> {
+  const principal = await access.admit(bearerToken(handshake));
+  handshake.admit?.();
+  requireCluster(handshake, access.nodeFor(principal).clusterId);
+  const accept = createHash("sha1").update(keyOf(handshake) + ACCEPT_SUFFIX).digest("base64");
+  const sign = proxySign(handshake);
+  const headers = [
+    "upgrade: websocket",
+    "connection: upgrade",
+    `sec-websocket-accept: ${accept}`,
+    `sec-websocket-protocol: ${CALLS_PROTOCOL}`,
+    ...sign === undefined ? [] : [`${PROXIED_HEADER}: ${sign}`],
+  ];
+  return { status: 101, headers, body: [] };
+}
+
+/** Returns the key of a valid handshake. */
+function keyOf({ headers, body }: HttpRequest): string {
+  const offered = headers.get("sec-websocket-protocol")?.split(",").map((name) => name.trim());
+  if (!offered?.includes(CALLS_PROTOCOL)) throw badHandshake("sec-websocket-protocol", CALLS_PROTOCOL);
+  if (headers.get("sec-websocket-version") !== "13") throw badHandshake("sec-websocket-version", "13");
+  if (body.length !== 0) throw badHandshake("body", "empty");
+  const key = headers.get("sec-websocket-key") ?? "";
+  if (!KEY.test(key)) throw badHandshake("sec-websocket-key", "16 bytes in base64");
+  return key;
+}
+
+function badHandshake(field: string, expected: string): NodeError {
+  return new NodeError("bad_request", `Cannot open the call socket: ${field} must be ${expected}`, { field });
+}

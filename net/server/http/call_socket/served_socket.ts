@@ -1,0 +1,220 @@
+/**
+ * The node's end of a call socket. Each call goes to the same handler as an HTTP request, so it has the same checks,
+ * result and metrics.
+ */
+import { setImmediate } from "node:timers/promises";
+import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import type { Clock } from "../../../../core/base/ports.ts";
+import { CALL_LIMITS, EntryKind, readEntries } from "../../../common/call_messages.ts";
+import { CallTable } from "../../../common/call_table.ts";
+import {
+  closeFrame,
+  type CloseReason,
+  frameOf,
+  FrameReader,
+  InvalidMessage,
+  Opcode,
+} from "../../../common/websocket_frames.ts";
+import type { HttpRequest, HttpResponse, UpgradedConnection } from "../http_message.ts";
+import type { HttpMetrics } from "../metrics.ts";
+import { CallReader, type CarriedRequest } from "./call_reader.ts";
+import { ResponseQueue } from "./response_queue.ts";
+
+export interface ServedSocketDeps {
+  /** Never throws or rejects. */
+  readonly handle: (request: HttpRequest) => MaybePromise<HttpResponse>;
+  /** Whether the client should reconnect. See `HttpConnectionDeps.shedsBeforeMs`. */
+  readonly isShed: () => boolean;
+  readonly idleMsMax: Milliseconds;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly metrics: HttpMetrics;
+}
+
+/** The node stops reading calls while this many bytes of short responses wait for the client. */
+const UNSENT_BYTES_MAX = 1024 * 1024;
+/** The memory that a running call takes besides its message. */
+const CALL_OVERHEAD_BYTES = 2 * 1024;
+/** A socket that is always ready would block the event loop, so the node yields after this many bytes. */
+const TURN_BYTES = { read: 64 * 1024, written: 256 * 1024 } as const;
+/** How long the node waits for the client to close the connection. A frozen client never does. */
+const CLOSE_MS_MAX = 200;
+
+/** A message stays in memory until its last call has ended. */
+interface HeldMessage {
+  readonly bytes: number;
+  callCount: number;
+}
+
+export class ServedSocket {
+  readonly #connection: Omit<UpgradedConnection, "linger">;
+  readonly #deps: ServedSocketDeps;
+  readonly #calls: CallReader;
+  readonly #responses: ResponseQueue;
+  readonly #running = new CallTable<CarriedRequest>();
+  /** After `closing`, no call starts. After `ended`, nothing but the Close frame is sent. */
+  #state: "open" | "closing" | "ended" = "open";
+  #lastStartedId = 0;
+  /** The next control frame. Only the latest ping needs a pong. */
+  #control: Uint8Array | undefined;
+  #writing: Promise<void> | undefined;
+  /** The time of the last call, response or Close frame. */
+  #activeMs: Milliseconds;
+
+  constructor(
+    connection: Omit<UpgradedConnection, "linger">,
+    handshake: Pick<HttpRequest, "headers">,
+    deps: ServedSocketDeps,
+  ) {
+    this.#connection = connection;
+    this.#deps = deps;
+    this.#calls = new CallReader(handshake);
+    this.#responses = new ResponseQueue(deps.metrics, deps.clock);
+    this.#activeMs = deps.clock.nowMs();
+  }
+
+  /** Resolves when the connection has ended. Queries then stop and writes continue, as they do over HTTP. */
+  async run(): Promise<void> {
+    try {
+      await this.#readAll();
+    } finally {
+      this.#end("normal");
+      await this.#writing;
+    }
+  }
+
+  /** Starts no more calls, and closes the socket when the running ones have their responses. */
+  drain(): void {
+    if (this.#state !== "open") return;
+    this.#state = "closing";
+    this.#responses.addNotice(EntryKind.closing, this.#lastStartedId);
+    this.#flush();
+  }
+
+  expire(nowMs: Milliseconds): void {
+    const idleMs = nowMs - this.#activeMs;
+    if (this.#state === "ended" && idleMs >= CLOSE_MS_MAX) this.#connection.close();
+    else if (idleMs >= this.#deps.idleMsMax && this.#running.size === 0) this.drain();
+  }
+
+  async #readAll(): Promise<void> {
+    const frames = new FrameReader({
+      isMasked: true,
+      messageBytesMax: CALL_LIMITS.messageBytesMax,
+      onMessage: (opcode, payload) => this.#onFrame(opcode, payload),
+    });
+    let turnBytes = 0;
+    let isValid = true;
+    // Reading continues after the Close frame. Closing with unread input could destroy the last responses.
+    for (let chunk; (chunk = await this.#connection.read()) !== null;) {
+      try {
+        if (isValid) frames.push(chunk);
+      } catch (error) {
+        if (!(error instanceof InvalidMessage)) throw error;
+        isValid = false;
+        this.#end("invalid");
+      }
+      while (this.#responses.shortBytes > UNSENT_BYTES_MAX) await this.#writing;
+      turnBytes += chunk.length;
+      if (turnBytes >= TURN_BYTES.read) turnBytes = await setImmediate(0);
+    }
+  }
+
+  #onFrame(opcode: number, payload: Uint8Array): void {
+    if (opcode === Opcode.close) {
+      this.#end("normal");
+      void Promise.resolve(this.#writing).then(() => this.#connection.close());
+    } else if (this.#state === "ended") return;
+    else if (opcode === Opcode.binary) this.#onMessage(payload);
+    else if (opcode === Opcode.ping) this.#sendControl(frameOf(Opcode.pong, payload));
+  }
+
+  #onMessage(message: Uint8Array): void {
+    const nowMs = this.#activeMs = this.#deps.clock.nowMs();
+    const held: HeldMessage = { bytes: message.buffer.byteLength, callCount: 0 };
+    for (const entry of readEntries(message)) {
+      if (entry.kind === EntryKind.call) this.#start(this.#calls.readCall(message, entry, nowMs), held);
+      else if (entry.kind === EntryKind.token) this.#calls.readToken(message, entry);
+      else if (entry.kind === EntryKind.cancel) this.#cancel(entry.id);
+      else throw new InvalidMessage(`an entry has the unknown kind ${entry.kind}`);
+    }
+    if (this.#deps.isShed()) this.drain();
+  }
+
+  #start(request: CarriedRequest, message: HeldMessage): void {
+    if (this.#state !== "open") return;
+    const { requests: budget } = this.#deps.metrics.memory;
+    const bytes = CALL_OVERHEAD_BYTES + (message.callCount === 0 ? message.bytes : 0);
+    // Half of the budget stays free for large requests, which only HTTP can carry.
+    const isFull = budget.bytes + bytes > budget.bytesMax / 2 ||
+      this.#running.size + this.#responses.longCount >= CALL_LIMITS.callsMax;
+    if (isFull) {
+      this.#responses.addNotice(EntryKind.declined, request.id);
+      return this.#flush();
+    }
+    budget.bytes += bytes;
+    message.callCount++;
+    this.#lastStartedId = request.id;
+    this.#running.add(request);
+    const response = this.#deps.handle(request);
+    if (response instanceof Promise) response.then((ready) => this.#finish(request, message, ready));
+    else this.#finish(request, message, response);
+  }
+
+  #finish(request: CarriedRequest, message: HeldMessage, response: HttpResponse): void {
+    const { requests: budget } = this.#deps.metrics.memory;
+    budget.bytes -= CALL_OVERHEAD_BYTES + (--message.callCount === 0 ? message.bytes : 0);
+    this.#running.remove(request.id);
+    if (!request.aborted) this.#responses.addResponse(request.id, response);
+    this.#flush();
+  }
+
+  #cancel(id: number): void {
+    this.#running.get(id)?.abort();
+    this.#responses.drop(id);
+  }
+
+  #end(reason: CloseReason): void {
+    if (this.#state === "ended") return;
+    this.#state = "ended";
+    this.#activeMs = this.#deps.clock.nowMs();
+    this.#responses.clear();
+    for (const request of this.#running.values()) request.abort();
+    this.#sendControl(closeFrame(reason));
+  }
+
+  #sendControl(frame: Uint8Array): void {
+    this.#control = frame;
+    this.#flush();
+  }
+
+  /** The responses that become ready together share one write. */
+  #flush(): void {
+    this.#writing ??= Promise.resolve().then(() => this.#writeAll());
+  }
+
+  async #writeAll(): Promise<void> {
+    try {
+      for (let frame, turnBytes = 0; (frame = this.#nextFrame()) !== undefined;) {
+        await this.#connection.write(frame);
+        turnBytes += frame.length;
+        if (turnBytes >= TURN_BYTES.written) turnBytes = await setImmediate(0);
+      }
+    } catch {
+      // The client disconnected or stopped reading.
+      this.#end("normal");
+      this.#connection.close();
+    }
+    this.#writing = undefined;
+  }
+
+  #nextFrame(): Uint8Array | undefined {
+    const isDrained = this.#state === "closing" && this.#running.size === 0 && this.#responses.isEmpty;
+    if (isDrained) this.#end("normal");
+    const control = this.#control;
+    this.#control = undefined;
+    if (control !== undefined || this.#responses.isEmpty) return control;
+    this.#activeMs = this.#deps.clock.nowMs();
+    return this.#responses.take();
+  }
+}

@@ -3,7 +3,7 @@ import { NodeError } from "../base/errors.ts";
 import type { Milliseconds } from "../base/ids.ts";
 import type { CancelSignal, Clock } from "../base/ports.ts";
 import { messageOf } from "../base/thrown.ts";
-import type { MountLease, MountRequest, Mounts } from "../service/mounts.ts";
+import type { MountLease, MountReport, MountRequest, Mounts } from "../service/mounts.ts";
 
 /** The owner uses this part of each lease. The rest covers clock drift and stopping the command. */
 const USABLE_SHARE = 0.8;
@@ -61,6 +61,8 @@ export async function acquireLease(ports: LeasePorts, options: StandbyOptions): 
 /** The right to serve a mount's databases. It renews itself, and never resumes once it has ended. */
 export class Lease {
   readonly owner: string;
+  /** Returns the state of the directory's files, which each renewal reports. */
+  report: (() => MountReport) | undefined;
   readonly #usableMs: Milliseconds;
   readonly #ended = Promise.withResolvers<Error>();
   #deadlineMs: Milliseconds;
@@ -136,7 +138,7 @@ export class Lease {
     const { cluster, clock } = this.ports;
     const askedMs = clock.nowMs();
     try {
-      await cluster.renewMount(this.owner, RENEW_TIMEOUT_MS);
+      await cluster.renewMount(this.owner, RENEW_TIMEOUT_MS, this.report?.());
       if (this.#isHeld()) this.#deadlineMs = Math.max(this.#deadlineMs, askedMs + this.#usableMs);
       this.#renewalFailure = undefined;
     } catch (error) {

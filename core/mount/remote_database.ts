@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { assert } from "../base/assert.ts";
+import type { MaybePromise } from "../base/async/maybe_promise.ts";
 import { sleep } from "../base/async/sleep.ts";
 import type { Milliseconds, PageNumber } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -32,6 +33,8 @@ export interface PageTransaction {
 
 /** The newest committed state of a database, as its owner reads and changes it. */
 export class RemoteDatabase {
+  /** Each commit first waits for this, and fails with it. */
+  barrier: (() => MaybePromise<void>) | undefined;
   readonly #cacheBytes: number;
   #state: MountedState;
   #cache: PageCache;
@@ -94,8 +97,10 @@ export class RemoteDatabase {
    * Resolves once a majority has the transaction. If it rejects, either the transaction will never take effect, or
    * the lease has ended.
    */
-  commit(transaction: PageTransaction): Promise<void> {
-    return this.#inTurn(async () => {
+  async commit(transaction: PageTransaction): Promise<void> {
+    // Reads continue meanwhile, so this wait is not part of the turn.
+    if (this.barrier !== undefined) await this.barrier();
+    await this.#inTurn(async () => {
       const { clock } = this.lease.ports;
       const deadlineMs = clock.nowMs() + PATIENCE_MS;
       for (let attempt = 1;; attempt++) {
@@ -219,7 +224,8 @@ function fence(lease: Lease, name: string): Promise<MountedState> {
   return retrying(lease, (timeoutMs) => lease.ports.cluster.fenceMount(lease.owner, name, timeoutMs));
 }
 
-async function retrying<T>(lease: Lease, call: (timeoutMs: Milliseconds) => Promise<T>): Promise<T> {
+/** Repeats a call of the lease's owner while it fails for a transient reason. */
+export async function retrying<T>(lease: Lease, call: (timeoutMs: Milliseconds) => Promise<T>): Promise<T> {
   const { clock } = lease.ports;
   const deadlineMs = clock.nowMs() + PATIENCE_MS;
   for (let attempt = 1;; attempt++) {

@@ -1,0 +1,97 @@
+import type { MaybePromise } from "../../base/async/maybe_promise.ts";
+import { Refused } from "./errors.ts";
+import type { LocalStatus } from "./ports.ts";
+import { type Path, textOfPath, TOP } from "./stored_format.ts";
+import type { WorkingCopy } from "./working_copy.ts";
+
+/** A file that an operation names, or has open. */
+export interface GuardedFile {
+  readonly identity: string;
+  /** Returns undefined if the file was deleted. */
+  path(): Path | undefined;
+  status(): LocalStatus;
+}
+
+/**
+ * Every operation on an ordinary file passes through a guard. `work` carries it out on the local disk, and may be
+ * delayed only by `rename` and `link`. The operation's reply must wait for the result.
+ * @throws Refused
+ */
+export interface ChangeGuard {
+  /** Call before opening or reading a file. */
+  access(file: GuardedFile, isWriting: boolean): void;
+  /** @param isMapped whether the kernel is writing back a shared mapping, so that no caller sees an error */
+  write(
+    file: GuardedFile,
+    at: number,
+    length: number,
+    isMapped: boolean,
+    work: () => void,
+  ): MaybePromise<void>;
+  /** Changes attributes, which may include the size. */
+  change(file: GuardedFile, size: number | undefined, work: () => void): MaybePromise<void>;
+  create<T>(path: Path, isDirectory: boolean, work: () => T): MaybePromise<T>;
+  remove(path: Path, work: () => void): MaybePromise<void>;
+  rename(from: Path, to: Path, isExchange: boolean, work: () => void): MaybePromise<void>;
+  link<T>(file: GuardedFile, to: Path, work: () => T): MaybePromise<T>;
+  /** Resolves when the cluster has every change so far. */
+  sync(): MaybePromise<void>;
+}
+
+/** On a standby, only excluded files may change. The cluster's files would replace any other change. */
+export class StandbyGuard implements ChangeGuard {
+  readonly #copy: WorkingCopy;
+
+  constructor(copy: WorkingCopy) {
+    this.#copy = copy;
+  }
+
+  access(file: GuardedFile, isWriting: boolean): void {
+    if (isWriting) this.#requireExcluded(file.path(), file.status());
+  }
+
+  write(file: GuardedFile, _at: number, _length: number, _isMapped: boolean, work: () => void): void {
+    this.change(file, undefined, work);
+  }
+
+  change(file: GuardedFile, _size: number | undefined, work: () => void): void {
+    this.#requireExcluded(file.path(), file.status());
+    work();
+  }
+
+  create<T>(path: Path, isDirectory: boolean, work: () => T): T {
+    if (!this.#copy.exclusions.has(path, isDirectory)) throw readOnly(path);
+    return work();
+  }
+
+  remove(path: Path, work: () => void): void {
+    this.#requireExcluded(path, this.#copy.disk.status(path));
+    work();
+  }
+
+  rename(from: Path, to: Path, _isExchange: boolean, work: () => void): void {
+    for (const status of [from, to].map((path) => this.#copy.disk.status(path))) {
+      for (const path of [from, to]) this.#requireExcluded(path, status);
+    }
+    work();
+  }
+
+  link<T>(file: GuardedFile, to: Path, work: () => T): T {
+    for (const path of [file.path(), to]) this.#requireExcluded(path, file.status());
+    return work();
+  }
+
+  sync(): void {}
+
+  #requireExcluded(path: Path | undefined, status: LocalStatus | undefined): void {
+    if (path === undefined || path === TOP || status === undefined) return;
+    if (!this.#copy.isExcluded(path, status)) throw readOnly(path);
+  }
+}
+
+function readOnly(path: Path): Refused {
+  return new Refused(
+    "standby",
+    `Cannot change ${textOfPath(path)} on a standby, which only follows the cluster; change it on the owner`,
+  );
+}

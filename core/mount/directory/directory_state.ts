@@ -1,0 +1,91 @@
+import type { MountRecord } from "../../service/mounts.ts";
+import type { Lease } from "../lease.ts";
+import { RemoteDatabase, retrying } from "../remote_database.ts";
+import { DirectoryError } from "./errors.ts";
+import { Exclusions } from "./exclusions.ts";
+import { Follower } from "./follower.ts";
+import { Manifest } from "./manifest.ts";
+import type { DirectoryPorts } from "./ports.ts";
+import { SetAside } from "./set_aside.ts";
+import { Shipper } from "./shipper.ts";
+import { type Head, StoredTree } from "./stored_tree.ts";
+import { TrackedTree } from "./tracked_tree.ts";
+import { TreeWriter } from "./tree_writer.ts";
+import { Turns } from "./turns.ts";
+import { WorkingCopy } from "./working_copy.ts";
+
+/** The owner reads file content from the local disk, so this holds only the pages that it is changing. */
+const CACHE_BYTES = 8 * 1024 * 1024;
+
+/** A local directory and its database, as a mount and the commands for local changes use them. */
+export class DirectoryState {
+  readonly copy: WorkingCopy;
+  readonly tree: StoredTree;
+  readonly manifest: Manifest;
+  readonly setAside: SetAside;
+  readonly follower: Follower;
+  readonly turns: Turns;
+
+  constructor(readonly record: MountRecord, readonly ports: DirectoryPorts) {
+    this.copy = new WorkingCopy(ports.disk, new Exclusions(record));
+    this.tree = new StoredTree(record.database, ports.queries, this.copy);
+    this.manifest = new Manifest(this.copy, record, ports);
+    this.setAside = new SetAside(this.copy, ports);
+    this.turns = new Turns(ports.clock, ports.signal);
+    this.follower = new Follower(
+      this.copy,
+      this.tree,
+      this.setAside,
+      this.turns,
+      () => this.manifest.saveSoon(),
+    );
+  }
+
+  /** Throws unless the stored files are complete, and were selected by the same patterns as here. */
+  readonly requireFollowable = (head: Head): void => {
+    const { database } = this.record;
+    if (!head.isComplete) throw this.incompleteError();
+    if (selectionOf(head.record) === selectionOf(this.record)) return;
+    throw new DirectoryError(
+      `${database} stores the files of a mount with ${selectionOf(head.record)}, but this one has ` +
+        `${
+          selectionOf(this.record)
+        }. Use the same options on every machine. To change them, stop every mount, ` +
+        `and run this on the last owner: ${this.ports.commandTo("upload")}`,
+    );
+  };
+
+  incompleteError(): DirectoryError {
+    return new DirectoryError(
+      `${this.record.database} has no complete copy of the files; check --url, or finish the import or upload ` +
+        "on the machine that has them",
+    );
+  }
+
+  /** After this call, no earlier owner's commit can take effect. */
+  fence(lease: Lease): Promise<RemoteDatabase> {
+    lease.report = () => ({ position: this.copy.position.version, setAside: this.setAside.count() });
+    return RemoteDatabase.open(lease, this.record.database, CACHE_BYTES);
+  }
+
+  /** Records the mount's options in the cluster, and starts to replicate. The working copy must be at the head. */
+  async track(remote: RemoteDatabase, head: Head | undefined, onShipped: () => void): Promise<TrackedTree> {
+    const { copy, ports, record } = this;
+    const { lease } = remote;
+    const garbage = new Set(head === undefined ? [] : await this.tree.garbage());
+    for (const { inode } of copy.entries()) {
+      if (garbage.has(inode) || inode > head!.lastInode) {
+        throw this.tree.corrupt(`inode ${inode} is not allocated`);
+      }
+    }
+    await retrying(lease, (timeoutMs) => lease.ports.cluster.recordMount(lease.owner, record, timeoutMs));
+    const writer = new TreeWriter(remote, record, garbage, ports);
+    return new TrackedTree(copy, new Shipper(copy, writer, head?.lastInode ?? 0, ports, onShipped));
+  }
+}
+
+/** Describes the options that decide which files are stored. A restored copy may have other database names. */
+export function selectionOf({ excludes, named }: MountRecord): string {
+  const list = (texts: readonly string[]): string => JSON.stringify([...new Set(texts)].sort());
+  return `the patterns ${list(excludes)} and the named databases ${list(named.map(({ path }) => path))}`;
+}

@@ -1,0 +1,55 @@
+/** The limits on replicated files, and the rule for symbolic links. */
+import { LIMITS } from "../../base/limits.ts";
+import { listed, Refused } from "./errors.ts";
+import type { LocalDirectory } from "./ports.ts";
+import { joinPath, parentOf, type Path, textOfPath, TOP } from "./stored_format.ts";
+
+export function requirePathLength(path: Path): void {
+  if (path.length <= LIMITS.mountPathBytesMax) return;
+  throw new Refused(
+    "path too long",
+    `Cannot replicate a path of ${path.length} bytes below ${textOfPath(path.split("/")[0]!)}: ` +
+      `the limit is ${LIMITS.mountPathBytesMax}; shorten or exclude it`,
+  );
+}
+
+export function requireFileSize(path: Path, size: number): void {
+  if (size <= LIMITS.mountFileBytesMax) return;
+  throw new Refused(
+    "file too large",
+    `Cannot replicate ${textOfPath(path)} with ${size} bytes: the limit is ${LIMITS.mountFileBytesMax}; ` +
+      "exclude it, or keep it in an object store",
+  );
+}
+
+export function requirePathCount(count: number): void {
+  if (count <= LIMITS.mountPathsMax) return;
+  throw new Refused(
+    "no space",
+    `Cannot replicate ${count} files, directories and links: the limit is ${LIMITS.mountPathsMax}; ` +
+      "delete or exclude some",
+  );
+}
+
+/** Whether a symbolic link's target is outside the directory, judging by its text alone. */
+export function leavesDirectory(disk: LocalDirectory, path: Path): boolean {
+  let target = disk.readLink(path);
+  let resolved = parentOf(path);
+  if (target.startsWith("/")) {
+    if (!`${target}/`.startsWith(`${disk.path}/`)) return true;
+    [resolved, target] = [TOP, target.slice(disk.path.length)];
+  }
+  for (const name of target.split("/")) {
+    if (name === ".." && resolved === TOP) return true;
+    if (name === "..") resolved = parentOf(resolved);
+    else if (name !== "" && name !== ".") resolved = joinPath(resolved, name);
+  }
+  return false;
+}
+
+export function outsideLinksMessage(paths: readonly Path[]): string {
+  return `symbolic links lead out of the directory, and their targets are not replicated: ${
+    listed(paths)
+  }. ` +
+    "Move the targets into the directory, or add an --exclude for each link";
+}

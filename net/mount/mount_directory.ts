@@ -14,9 +14,12 @@ export interface MountDirectory {
   readonly descriptor: Descriptor;
 }
 
-/** Creates the directory if necessary, removes a dead mount from it, and locks it until this process exits. */
-export function claimDirectory(given: string): MountDirectory {
-  explained(given, () => createIfMissing(given));
+/** Removes a dead mount from the directory, and locks it until this process exits. */
+export function claimDirectory(
+  given: string,
+  { mayCreate }: { readonly mayCreate: boolean },
+): MountDirectory {
+  if (mayCreate) explained(given, () => createIfMissing(given));
   return lock(open(given));
 }
 

@@ -1,5 +1,6 @@
 import type { Milliseconds } from "../../core/base/ids.ts";
-import type { Mounts } from "../../core/service/mounts.ts";
+import type { ClusterQueries } from "../../core/mount/directory/ports.ts";
+import type { MountRecord, Mounts } from "../../core/service/mounts.ts";
 
 export interface ReplicatedFile {
   /** The file's path in the mount's directory, without `.` or `..`. */
@@ -9,7 +10,10 @@ export interface ReplicatedFile {
 
 export interface MountOptions {
   readonly directory: string;
+  /** The named databases. */
   readonly files: readonly ReplicatedFile[];
+  /** Where `--files` stores the other files, and which of them stay local. */
+  readonly ordinaryFiles?: Pick<MountRecord, "database" | "excludes"> | undefined;
   /** If it is empty, the mount runs until it receives a signal. */
   readonly command: readonly string[];
   readonly imports: boolean;
@@ -18,11 +22,19 @@ export interface MountOptions {
   readonly timeoutMs: Milliseconds;
 }
 
+/** Without `ordinaryFiles`, a command uses the options of the directory's last mount. */
+export type LocalChangeOptions = Pick<MountOptions, "directory" | "files" | "ordinaryFiles" | "timeoutMs">;
+
 export interface MountContext {
   readonly cluster: Mounts;
-  /** Returns undefined if the database does not exist. */
-  pageCountOf(database: string): Promise<number | undefined>;
+  readonly queries: ClusterQueries;
   report(message: string): void;
   /** Aborted with the name of SIGINT or SIGTERM, or with another reason if the launcher was killed. */
   readonly signal: AbortSignal;
+}
+
+/** Returns undefined for a mount without `--files`. */
+export function recordOf({ files, ordinaryFiles }: LocalChangeOptions): MountRecord | undefined {
+  return ordinaryFiles &&
+    { ...ordinaryFiles, named: files.map(({ name, database }) => ({ path: name, database })) };
 }

@@ -1,9 +1,8 @@
 import type { Stats } from "node:fs";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { messageOf } from "../../core/base/thrown.ts";
-import { attach, detachStopped } from "./fuse/mount_point.ts";
 import { LocalImport, removeEmptyFile } from "./local_import.ts";
-import { claimDirectory, type MountDirectory, reclaimDirectory, requireWritable } from "./mount_directory.ts";
+import { type MountDirectory, reclaimDirectory, requireWritable } from "./mount_directory.ts";
 import type { MountContext, MountOptions, ReplicatedFile } from "./mount_options.ts";
 import { localDatabaseError, Placeholder } from "./placeholder.ts";
 import { requireProgram } from "./supervised_command.ts";
@@ -29,17 +28,16 @@ export class MountPlan {
   #files: readonly PlannedFile[] = [];
   #plannedFor: MountDirectory | undefined;
   #isProtected = false;
+  /** While a standby covers the directory, this thread must not touch a path inside it. */
+  #isCovered = false;
   #checkedMs: Milliseconds = -Infinity;
   #problem: string | undefined;
 
-  /** Claims the directory. Call `refresh` next. */
-  constructor(options: MountOptions, context: MountContext) {
+  /** Call `refresh` next. */
+  constructor(directory: MountDirectory, options: MountOptions, context: MountContext) {
     this.#options = options;
     this.#context = context;
-    this.#directory = claimDirectory(options.directory);
-    // A standby must learn now that it cannot mount, and not during a takeover.
-    attach(this.#directory.path, options.allowsOthers).close();
-    detachStopped(this.#directory.path);
+    this.#directory = directory;
   }
 
   get directory(): MountDirectory {
@@ -50,22 +48,27 @@ export class MountPlan {
     return this.#files;
   }
 
+  /** Whether a standby's last check found no problem, and has created the placeholders. */
+  get isProtected(): boolean {
+    return this.#isProtected;
+  }
+
   /** Whether the file's database is known to have existed, so that it must not be created again. */
   existed({ placeholder, database }: PlannedFile): boolean {
-    if (placeholder.hasRecord) this.#recorded.add(database);
+    if (!this.#isCovered && placeholder.hasRecord) this.#recorded.add(database);
     return this.#recorded.has(database);
   }
 
   /** Follows the paths to the directories that they name now. Throws if a mount could not start there. */
   async refresh(): Promise<void> {
-    const { directory, command } = this.#options;
+    const { directory } = this.#options;
+    this.#isCovered = false;
     reenter(this.#workingDirectory);
     const current = reclaimDirectory(directory, this.#directory);
     if (current !== this.#directory) {
       this.#context.report(`The directory was replaced; now using ${current.path}`);
     }
     this.#directory = current;
-    if (command[0] !== undefined) requireProgram(command[0]);
     if (this.#plannedFor !== current) return await this.#planFiles();
     for (const { placeholder, pendingImport } of this.#files) {
       if (pendingImport === undefined && this.#inspect(placeholder)) {
@@ -74,18 +77,32 @@ export class MountPlan {
     }
   }
 
+  async requireCommand(): Promise<void> {
+    const [program] = this.#options.command;
+    if (program !== undefined) await requireProgram(program);
+  }
+
+  /** Creates the placeholders of the databases that have no local file, with the directories above them. */
+  createPlaceholders(): void {
+    for (const { placeholder, pendingImport } of this.#files) {
+      if (pendingImport === undefined) placeholder.create();
+    }
+  }
+
+  /** Call before the directory is covered. Until the next `refresh`, a standby then checks only its command. */
+  noteCovered(): void {
+    for (const file of this.#files) this.existed(file);
+    this.#isCovered = true;
+  }
+
   /** Keeps a standby ready, and reports each problem when it appears and when it is gone. */
   async checkStandby(): Promise<void> {
     if (performance.now() < this.#checkedMs + CHECK_EVERY_MS) return;
     this.#checkedMs = performance.now();
     let problem: string | undefined;
     try {
-      await this.refresh();
-      requireWritable(this.#directory);
-      for (const { pendingImport, database } of this.#files) {
-        pendingImport?.check(await this.#hasData(database));
-      }
-      if (!this.#isProtected) await this.#protect();
+      if (!this.#isCovered) await this.#checkDirectory();
+      await this.requireCommand();
     } catch (error) {
       problem = messageOf(error);
     }
@@ -97,10 +114,24 @@ export class MountPlan {
     );
   }
 
+  async #checkDirectory(): Promise<void> {
+    await this.refresh();
+    requireWritable(this.#directory);
+    for (const { pendingImport, database } of this.#files) {
+      pendingImport?.check(await this.#hasData(database));
+    }
+    if (!this.#isProtected) await this.#protect();
+  }
+
+  /** With `--files`, the files' database shows whether an import is complete, and a named one may stay empty. */
+  get #importsOnlyNamed(): boolean {
+    return this.#options.imports && this.#options.ordinaryFiles === undefined;
+  }
+
   async #planFiles(): Promise<void> {
     const files: PlannedFile[] = [];
     for (const file of this.#options.files) files.push(await this.#plan(file));
-    if (this.#options.imports) requireImportSource(files);
+    if (this.#importsOnlyNamed) requireImportSource(files);
     this.#files = files;
     this.#plannedFor = this.#directory;
     this.#isProtected = false;
@@ -111,8 +142,8 @@ export class MountPlan {
     const placeholder = new Placeholder(this.#directory.path, file);
     const local = this.#inspect(placeholder);
     if (local === undefined) {
-      const expectsData = imports && !placeholder.hasRecord &&
-        await this.#context.pageCountOf(file.database) !== undefined;
+      const expectsData = this.#importsOnlyNamed && !placeholder.hasRecord &&
+        await this.#context.queries.pageCountOf(file.database) !== undefined;
       return { ...file, placeholder, pendingImport: undefined, expectsData };
     }
     if (!imports) throw localDatabaseError(placeholder.path);
@@ -131,11 +162,11 @@ export class MountPlan {
 
   /** Creates a standby's placeholders. Doing so at every check would make `rm -r` fail on the directory. */
   async #protect(): Promise<void> {
-    const { imports } = this.#options;
+    const imports = this.#importsOnlyNamed;
     for (const file of this.#files) {
       const { placeholder } = file;
       if (file.pendingImport !== undefined || placeholder.hasRecord) continue;
-      const pageCount = await this.#context.pageCountOf(file.database);
+      const pageCount = await this.#context.queries.pageCountOf(file.database);
       file.expectsData = imports && pageCount !== undefined;
       if (pageCount === undefined || pageCount === 0 && imports) placeholder.create();
       else placeholder.record();
@@ -143,7 +174,7 @@ export class MountPlan {
   }
 
   async #hasData(database: string): Promise<boolean> {
-    return (await this.#context.pageCountOf(database) ?? 0) > 0;
+    return (await this.#context.queries.pageCountOf(database) ?? 0) > 0;
   }
 }
 

@@ -1,121 +1,141 @@
 /** Takes a mount from its checks through the standby to its lease. `serve_mount.ts` then runs it. */
-import { NodeError } from "../../core/base/errors.ts";
+import type { NodeError } from "../../core/base/errors.ts";
 import { bufferCollector } from "../../core/host/process_memory.ts";
-import { SystemClock } from "../../core/host/system_clock.ts";
-import { acquireLease, type Lease } from "../../core/mount/lease.ts";
-import { MountedDatabase } from "../../core/mount/mounted_database.ts";
-import { RemoteDatabase } from "../../core/mount/remote_database.ts";
-import type { MountRequest } from "../../core/service/mounts.ts";
+import type { Lease } from "../../core/mount/lease.ts";
+import { MountedFiles } from "./directory/mounted_files.ts";
 import type { Replica } from "./files/replicated_inode.ts";
-import type { MountContext, MountOptions } from "./mount_options.ts";
-import { MountPlan, nothingToImport, type PlannedFile } from "./mount_plan.ts";
+import { attach, detachStopped } from "./fuse/mount_point.ts";
+import { claimDirectory } from "./mount_directory.ts";
+import { waitForLease } from "./mount_lease.ts";
+import { type MountContext, type MountOptions, recordOf } from "./mount_options.ts";
+import { MountPlan } from "./mount_plan.ts";
+import { openReplica } from "./open_replica.ts";
 import { serveMount } from "./serve_mount.ts";
-import { readProcFile } from "./system/descriptor.ts";
 import { bootTimeMs } from "./system/libc.ts";
 import { catchUserSignal } from "./system/signals.ts";
-import { SpillFile } from "./system/spill_file.ts";
 import { UnreplicatedDatabases } from "./unreplicated_databases.ts";
 
 /** A mount's databases share this much page cache, in addition to the kernel's. */
 const CACHE_BYTES = 32 * 1024 * 1024;
 /** A scan or a large commit leaves garbage of up to about 20 MiB in this time, which V8 would let pile up. */
 const COLLECT_EVERY_MS = 100;
-/** With the host name, this stays within the cluster's limit for an owner's name. */
-const HOLDER_PATH_LENGTH_MAX = 180;
+
+const NO_FILES_WARNING = "Warning: without --files, the directory's other files stay on this machine, so " +
+  "keys, accounts and uploads that are stored there will not survive a takeover";
 
 /** Runs a mount until it ends, and returns the exit code. */
 export async function runMount(options: MountOptions, context: MountContext): Promise<number> {
   catchUserSignal();
-  const plan = new MountPlan(options, context);
-  await plan.refresh();
-  const names = options.files.map(({ name }) => name);
-  for (const name of names.filter((name) => /[*?[{]/.test(name))) {
-    context.report(`Warning: ${name} is used as a literal file name, because --replicate has no patterns`);
-  }
-  const unreplicated = new UnreplicatedDatabases(context.report, bootTimeMs);
-  unreplicated.scan(plan.directory.path, names);
-
-  const lease = await waitForLease(plan, options, context);
-  if (lease === undefined) return 0;
+  const directory = claimDirectory(options.directory, { mayCreate: true });
+  // A standby must learn now that it cannot mount, and not during a takeover.
+  attach(directory.path, options.allowsOthers).close();
+  detachStopped(directory.path);
   const collecting = setInterval(bufferCollector("results"), COLLECT_EVERY_MS);
   try {
-    await plan.refresh();
-    const { directory, files } = plan;
-    const replicas: Replica[] = [];
-    for (const file of files) {
-      replicas.push(await openReplica(file, lease, CACHE_BYTES / files.length, context));
-    }
-    return context.signal.aborted
-      ? 0
-      : await serveMount({ directory, replicas, lease, unreplicated }, options, context);
+    await using mount = new Mount(new MountPlan(directory, options, context), options, context);
+    return await mount.run();
   } finally {
     clearInterval(collecting);
-    await lease.release();
   }
 }
 
-async function waitForLease(
-  plan: MountPlan,
-  { timeoutMs }: MountOptions,
-  { cluster, signal, report }: MountContext,
-): Promise<Lease | undefined> {
-  const clock = new SystemClock();
-  const key = crypto.randomUUID();
-  const request = (): MountRequest => ({
-    key,
-    holder: holderName(plan.directory.path),
-    databases: plan.files.map((file) => ({ name: file.database, mayCreate: !plan.existed(file) })),
-  });
-  let wasStandby: boolean | undefined;
-  const onWait = async ({ code, message }: NodeError): Promise<void> => {
-    const isStandby = code === "database_mounted";
-    if (isStandby) await plan.checkStandby();
-    if (isStandby === wasStandby) return;
-    wasStandby = isStandby;
-    report(`Waiting ${isStandby ? "as a standby" : "for the cluster"}: ${message}`);
-  };
-  try {
-    const ports = { cluster, clock: { nowMs: bootTimeMs, after: clock.after.bind(clock) } };
-    return await acquireLease(ports, { request, onWait, timeoutMs, signal });
-  } catch (cause) {
-    const recorded = plan.files.filter((file) => plan.existed(file));
-    if (!(cause instanceof NodeError) || cause.code !== "database_not_found" || recorded.length === 0) {
-      throw cause;
+class Mount implements AsyncDisposable {
+  readonly #plan: MountPlan;
+  readonly #options: MountOptions;
+  readonly #context: MountContext;
+  readonly #unreplicated: UnreplicatedDatabases | undefined;
+  #files: MountedFiles | undefined;
+  #wasStandby: boolean | undefined;
+
+  constructor(plan: MountPlan, options: MountOptions, context: MountContext) {
+    this.#plan = plan;
+    this.#options = options;
+    this.#context = context;
+    if (options.ordinaryFiles === undefined) {
+      this.#unreplicated = new UnreplicatedDatabases(context.report, bootTimeMs);
     }
-    throw new Error(
-      `${cause.message}. It existed before, so check --url, or restore it. To start with an empty database, ` +
-        `remove its placeholder (${recorded.map(({ placeholder }) => placeholder.path).join(", ")})`,
-      { cause },
-    );
   }
-}
 
-function holderName(directory: string): string {
-  const host = readProcFile("/proc/sys/kernel/hostname").trim();
-  return `${host}:${directory.slice(-HOLDER_PATH_LENGTH_MAX)}`.replace(/\p{C}/gu, "?");
-}
+  async run(): Promise<number> {
+    const { report, signal } = this.#context;
+    // A download may take long, and a signal ends it like any other wait.
+    await this.#prepare().catch((error) => signal.aborted ? undefined : Promise.reject(error));
+    if (signal.aborted) return 0;
+    const names = this.#options.files.map(({ name }) => name);
+    for (const name of names.filter((name) => /[*?[{]/.test(name))) {
+      report(`Warning: ${name} is used as a literal file name, because --replicate has no patterns`);
+    }
+    if (this.#files === undefined) report(NO_FILES_WARNING);
+    this.#unreplicated?.scan(this.#plan.directory.path, names);
 
-async function openReplica(
-  file: PlannedFile,
-  lease: Lease,
-  cacheBytes: number,
-  { report, signal }: MountContext,
-): Promise<Replica> {
-  const { name, placeholder, pendingImport } = file;
-  const remote = await RemoteDatabase.open(lease, file.database, cacheBytes);
-  if (pendingImport !== undefined) {
-    report(`Importing ${placeholder.path} as ${file.database}`);
-    await pendingImport.run(remote, signal);
-    report(
-      `Imported ${name}; the original is now ${pendingImport.keptPath}. ` +
-        "Delete it once the application works and the cluster has a backup",
+    const files = () => this.#files && { ...this.#files.replica.request, isNew: this.#files.replica.isNew };
+    const onWait = (reason: NodeError): Promise<void> => this.#onWait(reason);
+    const lease = await waitForLease(this.#plan, { files, onWait }, this.#options, this.#context);
+    if (lease === undefined) return 0;
+    try {
+      await this.#files?.uncover();
+      await this.#prepare();
+      return signal.aborted ? 0 : await this.#own(lease);
+    } finally {
+      await lease.release();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await using _files = this.#files;
+    this.#files = undefined;
+  }
+
+  async #prepare(): Promise<void> {
+    await this.#plan.refresh();
+    await this.#openFiles();
+    // The command may be one of the files.
+    await this.#plan.requireCommand();
+  }
+
+  /** The files follow the plan to a directory that has replaced the first one. */
+  async #openFiles(): Promise<void> {
+    const record = recordOf(this.#options);
+    if (record === undefined || this.#files?.directory.descriptor === this.#plan.directory.descriptor) return;
+    await this[Symbol.asyncDispose]();
+    this.#files = await MountedFiles.open(this.#plan, record, this.#options, this.#context);
+  }
+
+  async #onWait({ code, message }: NodeError): Promise<void> {
+    const isStandby = code === "database_mounted";
+    if (isStandby) {
+      await this.#plan.checkStandby();
+      await this.#openFiles();
+      await this.#files?.follow(this.#plan);
+    }
+    if (isStandby === this.#wasStandby) return;
+    this.#wasStandby = isStandby;
+    this.#context.report(`Waiting ${isStandby ? "as a standby" : "for the cluster"}: ${message}`);
+  }
+
+  async #own(lease: Lease): Promise<number> {
+    const [plan, files, unreplicated] = [this.#plan, this.#files, this.#unreplicated];
+    const replicas: Replica[] = [];
+    const openReplicas = async (): Promise<void> => {
+      for (const file of plan.files) {
+        replicas.push(await openReplica(file, lease, CACHE_BYTES / plan.files.length, this.#context));
+      }
+    };
+    // The directories above a named database must be part of the first copy.
+    if (files?.replica.isNew) plan.createPlaceholders();
+    const guard = await files?.own(lease, openReplicas);
+    if (files === undefined) await openReplicas();
+    else for (const { database } of replicas) database.remote.barrier = () => files.replica.flush();
+    if (this.#context.signal.aborted) return 0;
+
+    const onWrite = unreplicated?.noteWrite.bind(unreplicated) ?? ((): void => {});
+    const code = await serveMount(
+      { directory: plan.directory, replicas, guard, onWrite },
+      lease,
+      this.#options,
+      this.#context,
     );
+    await files?.replica.flush();
+    return code;
   }
-  if (file.expectsData && remote.pageCount === 0) {
-    throw nothingToImport(placeholder, "is empty");
-  }
-  placeholder.record();
-  const spillDirectory = placeholder.open();
-  const database = new MountedDatabase(remote, { open: () => new SpillFile(spillDirectory) });
-  return { name, database, access: placeholder.openRecord(), report };
 }

@@ -21,13 +21,13 @@ const PROCESS_SIGNALS = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 /** Reads a process group's ID, and kills the group when the input closes, as it does if the mount is killed. */
 const WATCHDOG = 'trap "" HUP INT TERM; read group || exit; read end; kill -s KILL -- "-$group" 2>/dev/null';
 
-/** Throws unless the program exists, so that a standby does not find out during a takeover. */
-export function requireProgram(program: string): void {
+/** Throws unless the program exists, so that a standby does not find out during a takeover. It may be in the mount. */
+export async function requireProgram(program: string): Promise<void> {
   const directories = (Deno.env.get("PATH") ?? "/bin:/usr/bin").split(":");
   const paths = program.includes("/")
     ? [program]
     : directories.map((directory) => `${directory || "."}/${program}`);
-  if (paths.some((path) => libc.access(cString(toRaw(path)), X_OK) === 0)) return;
+  for (const path of paths) if (await libc.accessLater(cString(toRaw(path)), X_OK) === 0) return;
   throw new Error(`Cannot run ${program}: it is missing or not executable; check its name and PATH`);
 }
 

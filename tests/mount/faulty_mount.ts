@@ -41,7 +41,10 @@ const stopped = new AbortController();
 Deno.addSignalListener("SIGTERM", () => stopped.abort("SIGTERM"));
 const context = {
   cluster,
-  pageCountOf: () => Promise.resolve(undefined),
+  queries: {
+    pageCountOf: () => Promise.resolve(undefined),
+    query: () => Promise.reject(new Error("This mount has no --files")),
+  },
   report: console.error,
   signal: stopped.signal,
 };

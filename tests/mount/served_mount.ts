@@ -6,6 +6,7 @@ import { attach, detachStopped } from "../../net/mount/fuse/mount_point.ts";
 import { Descriptor } from "../../net/mount/system/descriptor.ts";
 import { Open } from "../../net/mount/system/libc.ts";
 import type { MemoryMounts } from "../support/memory_mounts.ts";
+import { GuardedOperations } from "../../net/mount/files/guarded_operations.ts";
 
 /** Only a hang takes this long. Stopping the channel fails every call that waits for it. */
 const DEADLINE_MS = 60_000;
@@ -22,7 +23,8 @@ export async function serve(cluster: MemoryMounts) {
   const log: string[] = [];
   const replica = { name: "state/app.db", database, access, report: (line: string) => void log.push(line) };
   const channel = new Channel(attach(root, false));
-  const files = new FileSystem(new Namespace(covered, [replica], channel, () => {}), channel);
+  const names = new Namespace(covered, [replica], channel, { onWrite() {}, hasFiles: false });
+  const files = new FileSystem(names, channel, new GuardedOperations(undefined, names, () => {}));
   const served = channel.serve((request) => files.handle(request));
   // Disposal reports the failure.
   served.catch(() => {});

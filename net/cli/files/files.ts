@@ -1,4 +1,5 @@
 import type { Command } from "../command.ts";
+import { FILES_SET_ASIDE, FILES_UPLOAD } from "../mount/local_changes.ts";
 
 /** The commands of `walraft files`, each of which has a name of two words. */
-export const FILES: readonly Command[] = [];
+export const FILES: readonly Command[] = [FILES_UPLOAD, FILES_SET_ASIDE];

@@ -15,8 +15,10 @@ import {
 import { Op, type Request } from "../fuse/request.ts";
 import type { DirectoryEntry } from "../system/descriptor.ts";
 import { At, Errno, hasErrno, Open, type RawText } from "../system/libc.ts";
+import type { GuardedOperations } from "./guarded_operations.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode } from "./local_inode.ts";
+import type { LocalTree } from "./local_tree.ts";
 import { LockRequests } from "./lock_requests.ts";
 import type { Namespace } from "./namespace.ts";
 import { ReplicatedInode } from "./replicated_inode.ts";
@@ -27,6 +29,7 @@ import { volumeWarning } from "./single_file_volumes.ts";
 export class FileSystem {
   readonly #names: Namespace;
   readonly #channel: Pick<Channel, "invalidate">;
+  readonly #guarded: GuardedOperations;
   readonly #locks = new LockRequests();
   readonly #files = new Map<number, OpenFile>();
   /** The entries of each open directory, as of the last read from its start. */
@@ -34,7 +37,8 @@ export class FileSystem {
   readonly #invalidations = new Set<Promise<void>>();
   #lastHandle = 0;
 
-  constructor(names: Namespace, channel: Pick<Channel, "invalidate">) {
+  constructor(names: Namespace, channel: Pick<Channel, "invalidate">, guarded: GuardedOperations) {
+    this.#guarded = guarded;
     this.#names = names;
     this.#channel = channel;
   }
@@ -70,15 +74,30 @@ export class FileSystem {
       case Op.getlk:
         return this.#locks.test(inode, request.lock());
       case Op.read:
-        return this.#fileOf(request).read(request.u64(8), request.u32(16));
+        return this.#guarded.access(
+          inode,
+          false,
+          () => this.#fileOf(request).read(request.u64(8), request.u32(16)),
+        );
       case Op.write:
         return this.#write(inode, request);
       case Op.fsync:
       case Op.fsyncdir:
-        return this.#fileOf(request).sync();
+        return this.#guarded.sync(inode, () => this.#fileOf(request).sync());
       case Op.fallocate: {
         const origin = originOf(request, request.u64(0));
-        return this.#fileOf(request).allocate(request.u64(8), request.u64(16), request.u32(24), origin);
+        const [file, at, length, mode] = [
+          this.#fileOf(request),
+          request.u64(8),
+          request.u64(16),
+          request.u32(24),
+        ];
+        return this.#guarded.allocate(
+          inode,
+          at + length,
+          mode,
+          () => file.allocate(at, length, mode, origin),
+        );
       }
       case Op.getattr:
         return this.#afterInvalidations(attributeReply(inode.status()));
@@ -86,7 +105,8 @@ export class FileSystem {
         const changes = request.changes();
         const file = changes.handle === undefined ? undefined : this.#files.get(changes.handle);
         const origin = originOf(request, changes.handle);
-        return andThen(inode.change(changes, file, origin), () => attributeReply(inode.status()));
+        const changed = this.#guarded.change(inode, changes.size, () => inode.change(changes, file, origin));
+        return andThen(changed, () => attributeReply(inode.status()));
       }
       case Op.open:
         return this.#open(inode, request.u32(0), request.thread);
@@ -119,37 +139,47 @@ export class FileSystem {
   }
 
   #handleName(request: Request): MaybePromise<Reply> {
-    const names = this.#names;
+    const [names, guarded] = [this.#names, this.#guarded];
     const { caller } = request;
     const linkOf = (name: RawText, id = request.inode): Link => ({ parent: names.localInode(id), name });
     const linkAt = (at: number): Link => linkOf(request.name(at));
+    const make = (link: Link, work: (tree: LocalTree, link: Link) => void): MaybePromise<Reply> =>
+      guarded.create(link, request.op === Op.mkdir, () => names.make(link, work));
     switch (request.op) {
       case Op.lookup:
         return names.lookup(linkAt(0));
       case Op.create: {
-        const { entry, file } = names.create(linkAt(16), caller, request.u32(4), request.u32(0));
-        return [...entry, ...this.#opened(file)];
+        const link = linkAt(16);
+        return guarded.create(link, false, () => {
+          const { entry, file } = names.create(link, caller, request.u32(4), request.u32(0));
+          return [...entry, ...this.#opened(file)];
+        });
       }
       case Op.mkdir:
-        return names.make(linkAt(8), (tree, link) => tree.makeDirectory(link, caller, request.u32(0)));
+        return make(linkAt(8), (tree, link) => tree.makeDirectory(link, caller, request.u32(0)));
       case Op.mknod:
-        return names.make(
-          linkAt(16),
-          (tree, link) => tree.makeNode(link, caller, request.u32(0), request.u32(4)),
-        );
+        return make(linkAt(16), (tree, link) => tree.makeNode(link, caller, request.u32(0), request.u32(4)));
       case Op.symlink:
-        return names.make(linkAt(0), (tree, link) => tree.makeSymlink(link, caller, request.twoNames(0)[1]));
-      case Op.link:
-        return names.make(linkAt(8), (tree, link) => tree.makeLink(link, names.localInode(request.u64(0))));
+        return make(linkAt(0), (tree, link) => tree.makeSymlink(link, caller, request.twoNames(0)[1]));
+      case Op.link: {
+        const [inode, to] = [names.localInode(request.u64(0)), linkAt(8)];
+        return guarded.link(inode, to, () => names.make(to, (tree, link) => tree.makeLink(link, inode)));
+      }
       case Op.unlink:
-        return names.remove(linkAt(0), 0, originOf(request));
-      case Op.rmdir:
-        return names.remove(linkAt(0), At.REMOVEDIR, originOf(request));
+      case Op.rmdir: {
+        const [link, flags] = [linkAt(0), request.op === Op.rmdir ? At.REMOVEDIR : 0];
+        return guarded.remove(link, () => names.remove(link, flags, originOf(request)));
+      }
       case Op.rename:
       case Op.rename2: {
         const hasFlags = request.op === Op.rename2;
-        const [from, to] = request.twoNames(hasFlags ? 16 : 8);
-        return names.rename(linkOf(from), linkOf(to, request.u64(0)), hasFlags ? request.u32(8) : 0);
+        const [oldName, newName] = request.twoNames(hasFlags ? 16 : 8);
+        const [from, to, flags] = [
+          linkOf(oldName),
+          linkOf(newName, request.u64(0)),
+          hasFlags ? request.u32(8) : 0,
+        ];
+        return guarded.rename(from, to, flags, () => names.rename(from, to, flags));
       }
       case Op.readlink:
         return names.localInode(request.inode).use((link) => link.readLink());
@@ -160,9 +190,11 @@ export class FileSystem {
     }
   }
 
-  #open(inode: Inode, flags: number, thread: number): Reply {
+  #open(inode: Inode, flags: number, thread: number): MaybePromise<Reply> {
     const access = flags & Open.ACCMODE;
-    if (!isDatabase(inode) || access === Open.RDONLY) return this.#opened(inode.open(flags));
+    if (!isDatabase(inode) || access === Open.RDONLY) {
+      return this.#guarded.access(inode, access !== Open.RDONLY, () => this.#opened(inode.open(flags)));
+    }
     // SQLite never opens a file only for writing. Such writes bypass the cache, so that they cannot leave bytes in it.
     if (access === Open.WRONLY) return this.#opened(inode.open(), Caching.none | Caching.kept);
     inode.name.warnOnce(() => volumeWarning(thread, inode.name.text));
@@ -182,14 +214,20 @@ export class FileSystem {
     const file = this.#fileOf(request);
     const at = request.u64(8);
     const length = request.u32(16);
-    return attempt(() => file.write(at, request.bytes(40, length), origin), () => [length, 0], (error) => {
-      if (origin.owner !== undefined) throw error;
-      void this.#invalidate(inode.id, at, length);
-      if (isDatabase(inode) && hasErrno(error, Errno.PERM)) {
-        inode.name.replica.database.noteRejected(at, length, origin, this.#lastHandle);
-      }
-      throw error;
-    });
+    const write = (): MaybePromise<void> => file.write(at, request.bytes(40, length), origin);
+    const isMapped = request.isWriteback;
+    return attempt(
+      () => this.#guarded.write(inode, at, length, isMapped, write),
+      () => [length, 0],
+      (error) => {
+        if (origin.owner !== undefined) throw error;
+        void this.#invalidate(inode.id, at, length);
+        if (isDatabase(inode) && hasErrno(error, Errno.PERM)) {
+          inode.name.replica.database.noteRejected(at, length, origin, this.#lastHandle);
+        }
+        throw error;
+      },
+    );
   }
 
   async #invalidate(inode: number, at: number, length: number): Promise<void> {

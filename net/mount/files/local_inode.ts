@@ -21,6 +21,9 @@ import type { Inode, OpenFile } from "./inode.ts";
 /** Reads are answered immediately, so they can share a buffer. */
 const READ_BUFFER = new Uint8Array(TRANSFER_BYTES_MAX);
 
+/** FUSE gives this ID to the top directory. */
+const ROOT_ID = 1;
+
 /** A path has at most 4,096 bytes. Only a directory that is bound below itself has more parents. */
 const DEPTH_MAX = 2_048;
 
@@ -38,7 +41,7 @@ export function identityOf({ device, inode, mode }: FileStatus): string {
 }
 
 /** Applies the changes of owner and mode. */
-export function changeAccess(file: Descriptor, { uid, gid, mode }: AttributeChanges): void {
+export function changeAccess(file: Descriptor, { uid, gid, mode }: Partial<AttributeChanges>): void {
   if (uid !== undefined || gid !== undefined) file.chown(uid ?? -1, gid ?? -1);
   if (mode !== undefined) checked(libc.chmod(cString(file.path), mode));
 }
@@ -134,15 +137,20 @@ function headerOf(file: Descriptor): Uint8Array {
 }
 
 function pathOf(inode: LocalInode): string | undefined {
+  const path = rawPathOf(inode);
+  return path && fromRaw(path);
+}
+
+/** Returns a path of the inode from the top of the mount, or undefined if it or a directory above it was deleted. */
+export function rawPathOf(inode: LocalInode): RawText | undefined {
   const names: RawText[] = [];
-  for (
-    let link = inode.links[0];
-    link !== undefined && names.length < DEPTH_MAX;
-    link = link.parent.links[0]
-  ) {
-    names.unshift(link.name);
+  for (let current = inode; current.id !== ROOT_ID;) {
+    const [link] = current.links;
+    if (link === undefined || names.length === DEPTH_MAX) return undefined;
+    names.push(link.name);
+    current = link.parent;
   }
-  return names.length === 0 ? undefined : fromRaw(names.join("/"));
+  return names.reverse().join("/");
 }
 
 function openLink({ parent, name }: Link): Descriptor | undefined {

@@ -1,5 +1,6 @@
 import { basename } from "node:path";
 import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import { PRIVATE } from "../../../core/mount/directory/exclusions.ts";
 import { SIDES } from "../../../core/mount/mounted_database.ts";
 import type { Origin } from "../../../core/mount/origin.ts";
 import { NotPermitted } from "../../../core/mount/side_file.ts";
@@ -32,14 +33,17 @@ export class Namespace {
   readonly #fixed = new Map<LocalInode, Map<RawText, ReplicatedName | Parent>>();
   /** The inodes that the kernel knows, with the number of replies that it has yet to forget. */
   readonly #known = new Map<number, { inode: LocalInode | ReplicatedInode; count: number }>();
+  /** Whether the mount has `--files`. */
+  readonly #hasFiles: boolean;
   #lastId = 0;
 
   constructor(
     directory: Descriptor,
     replicas: readonly Replica[],
     channel: Pick<Channel, "mapped">,
-    onWrite: WriteObserver,
+    { onWrite, hasFiles }: { readonly onWrite: WriteObserver; readonly hasFiles: boolean },
   ) {
+    this.#hasFiles = hasFiles;
     this.#channel = channel;
     this.#local = new LocalTree(directory, () => ++this.#lastId, onWrite);
     this.#keep(this.#local.root);
@@ -47,6 +51,7 @@ export class Namespace {
       const names = this.#fixed.get(this.#fixParents(replica))!;
       const own = new ReplicatedName(replica, undefined);
       own.inode = new ReplicatedInode(++this.#lastId, own, replica.database);
+      own.isHiddenWhileEmpty = hasFiles;
       for (const name of [own, ...SIDES.map((side) => new ReplicatedName(replica, side))]) {
         names.set(toRaw(basename(name.text)), name);
       }
@@ -74,9 +79,14 @@ export class Namespace {
     return local.use((file) => file.fileSystem());
   }
 
+  /** Whether the name is that of a named database or one of its side files. */
+  isReplicated(link: Link): boolean {
+    return this.#replicatedAt(link) !== undefined;
+  }
+
   lookup(link: Link): Words {
     const name = this.#fixedAt(link);
-    const inode = name === undefined ? this.#local.find(link) : name.inode;
+    const inode = name === undefined ? this.#local.find(link) : visibleInode(name);
     return inode === undefined ? ABSENT_REPLY : this.#entry(inode);
   }
 
@@ -95,6 +105,7 @@ export class Namespace {
     const name = this.#replicatedAt(link);
     if (name !== undefined) {
       const inode = name.inode ?? this.#createSide(name);
+      if (name.isHidden) name.reveal(caller, mode);
       return { file: inode.open(), entry: this.#entry(inode) };
     }
     const descriptor = this.#local.create(link, caller, mode, flags);
@@ -113,6 +124,7 @@ export class Namespace {
 
   remove(link: Link, flags: number, origin: Origin): MaybePromise<void> {
     const name = this.#replicatedAt(link);
+    if (this.#hasFiles && name?.isEmptyDatabase) return void (name.isHiddenWhileEmpty = true);
     if (name?.side === undefined) {
       this.#requireLocal(link, "delete");
       return this.#local.remove(link, flags);
@@ -133,9 +145,11 @@ export class Namespace {
     const local = directory.use((descriptor) => descriptor.list());
     const fixed = this.#fixed.get(directory);
     if (fixed === undefined) return local;
-    const entries = local.filter(({ name }) => !fixed.has(name));
-    for (const [name, { inode }] of fixed) {
-      const status = inode?.status();
+    // The mount's own directory is reachable by name, but an application must not back it up or delete it.
+    const hidesPrivate = this.#hasFiles && directory === this.#local.root;
+    const entries = local.filter(({ name }) => !fixed.has(name) && !(hidesPrivate && name === PRIVATE));
+    for (const [name, target] of fixed) {
+      const status = visibleInode(target)?.status();
       if (status !== undefined) entries.push({ name, inode: status.inode, type: status.mode >> 12 });
     }
     return entries;
@@ -201,4 +215,8 @@ export class Namespace {
     this.#known.set(inode.id, { inode, count: (this.#known.get(inode.id)?.count ?? 0) + 1 });
     return reply;
   }
+}
+
+function visibleInode(name: ReplicatedName | Parent): LocalInode | ReplicatedInode | undefined {
+  return name instanceof ReplicatedName && name.isHidden ? undefined : name.inode;
 }

@@ -1,15 +1,15 @@
 import { AssertionError } from "../../../core/base/assert.ts";
 import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
-import { NodeError } from "../../../core/base/errors.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { isFull, Refused } from "../../../core/mount/directory/errors.ts";
 import { ForeignCheckpoint, type MountedDatabase, type Side } from "../../../core/mount/mounted_database.ts";
 import type { Origin } from "../../../core/mount/origin.ts";
 import type { RangeLock, RangeLocks } from "../../../core/mount/range_locks.ts";
 import { type MountedFile, NotPermitted, SideFile } from "../../../core/mount/side_file.ts";
 import { Caching } from "../fuse/replies.ts";
-import type { AttributeChanges } from "../fuse/request.ts";
+import type { AttributeChanges, Caller } from "../fuse/request.ts";
 import type { Descriptor, FileStatus } from "../system/descriptor.ts";
-import { Errno, hasErrno, SystemError } from "../system/libc.ts";
+import { Errno, hasErrno, libc, SystemError } from "../system/libc.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 import { changeAccess } from "./local_inode.ts";
 import { foreignWalError } from "./single_file_volumes.ts";
@@ -31,12 +31,30 @@ export interface Replica {
 export class ReplicatedName {
   /** Undefined while the file does not exist. */
   inode: ReplicatedInode | undefined;
+  /** Set until the application creates a database that was never written, as it would without a mount. */
+  isHiddenWhileEmpty = false;
   #hasWarned = false;
 
   constructor(readonly replica: Replica, readonly side: Side | undefined) {}
 
   get text(): string {
     return this.side === undefined ? this.replica.name : `${this.replica.name}-${this.side}`;
+  }
+
+  get isEmptyDatabase(): boolean {
+    const { database } = this.replica;
+    return this.side === undefined && database.size === 0 && database.remote.pageCount === 0;
+  }
+
+  get isHidden(): boolean {
+    return this.isHiddenWhileEmpty && this.isEmptyDatabase;
+  }
+
+  /** Creates a hidden database with its creator's owner and mode. */
+  reveal({ uid, gid }: Caller, mode: number): void {
+    const owner = libc.geteuid() === 0 && uid !== 0 ? { uid, gid } : {};
+    changeAccess(this.replica.access, { ...owner, mode: mode & 0o777 });
+    this.isHiddenWhileEmpty = false;
   }
 
   /** Runs an operation if the lease holds. SQLite shows any failure as an I/O error, so the cause is logged. */
@@ -72,8 +90,8 @@ export class ReplicatedName {
  */
 function errnoOf(error: unknown): number {
   if (error instanceof NotPermitted) return Errno.PERM;
-  const isFull = error instanceof NodeError && (error.code === "database_full" || error.code === "disk_full");
-  return isFull || hasErrno(error, Errno.NOSPC) ? Errno.NOSPC : Errno.NOLINK;
+  const hasNoSpace = isFull(error) || error instanceof Refused && error.reason === "no space";
+  return hasNoSpace || hasErrno(error, Errno.NOSPC) ? Errno.NOSPC : Errno.NOLINK;
 }
 
 function unlockedWalWarning(name: string): string {

@@ -57,6 +57,7 @@ const Valid = {
   ATIME_NOW: 128,
   MTIME_NOW: 256,
 } as const;
+const WRITE_CACHE = 1;
 const WRITE_LOCKOWNER = 2;
 const UTIME_NOW = (1n << 30n) - 1n;
 const UTIME_OMIT = (1n << 30n) - 2n;
@@ -102,6 +103,11 @@ export class Request {
   /** The calling thread's ID, or 0 if it is outside this process's PID namespace. */
   get thread(): number {
     return this.#words[8]!;
+  }
+
+  /** Whether a write comes from a page that was changed through a shared mapping. */
+  get isWriteback(): boolean {
+    return (this.u32(20) & WRITE_CACHE) !== 0;
   }
 
   /** A write has a lock owner only if it bypasses the kernel's cache. */

@@ -15,6 +15,7 @@ import {
 export const Mode = { TYPE: 0o170000, DIRECTORY: 0o40000, FILE: 0o100000, SETGID: 0o2000 } as const;
 
 const STATX_BASIC_STATS = 0x7ff;
+const STATX_ATTR_MOUNT_ROOT = 0x2000;
 const PATH_BYTES_MAX = 4_096;
 const CHUNK_BYTES = 64 * 1024;
 const EMPTY = cString("");
@@ -38,6 +39,8 @@ export interface FileStatus {
   readonly links: number;
   readonly uid: number;
   readonly gid: number;
+  /** Whether a file system is attached here. Linux reports this since version 5.8. */
+  readonly isVolume: boolean;
 }
 
 export interface DirectoryEntry {
@@ -84,6 +87,7 @@ export class Descriptor implements Disposable {
       nanoseconds: view.getUint32(at + 8, true),
     });
     return {
+      isVolume: (view.getUint32(8, true) & STATX_ATTR_MOUNT_ROOT) !== 0,
       links: view.getUint32(16, true),
       uid: view.getUint32(20, true),
       gid: view.getUint32(24, true),

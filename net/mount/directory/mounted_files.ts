@@ -1,0 +1,159 @@
+import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import { SystemClock } from "../../../core/host/system_clock.ts";
+import { SystemRandom } from "../../../core/host/system_random.ts";
+import type { ChangeGuard } from "../../../core/mount/directory/change_guard.ts";
+import { DirectoryError, Refused } from "../../../core/mount/directory/errors.ts";
+import { Exclusions } from "../../../core/mount/directory/exclusions.ts";
+import type { DirectoryPorts } from "../../../core/mount/directory/ports.ts";
+import { ReplicatedDirectory } from "../../../core/mount/directory/replicated_directory.ts";
+import type { Lease } from "../../../core/mount/lease.ts";
+import type { MountRecord } from "../../../core/service/mounts.ts";
+import { loadEngineAside } from "../../../core/sql/wasm/load_engine.ts";
+import { Attachment } from "../attachment.ts";
+import { diskFailure } from "../disk_failure.ts";
+import type { MountDirectory } from "../mount_directory.ts";
+import type { MountContext, MountOptions } from "../mount_options.ts";
+import type { MountPlan } from "../mount_plan.ts";
+import { Descriptor } from "../system/descriptor.ts";
+import { fromRaw, SystemError } from "../system/libc.ts";
+import { LocalDisk } from "./local_disk.ts";
+
+const OUTPUT_DESCRIPTORS = [1, 2];
+
+/** Loads SQLite now, because its file could be inside the directory. */
+export async function directoryPorts(
+  disk: LocalDisk,
+  { directory }: Pick<MountOptions, "directory">,
+  record: MountRecord,
+  { queries, signal, report }: MountContext,
+): Promise<DirectoryPorts> {
+  const words = [
+    directory,
+    ...record.named.flatMap(({ path, database }) => ["--replicate", `${path}=${database}`]),
+    ...["--files", record.database],
+    ...record.excludes.flatMap((pattern) => ["--exclude", pattern]),
+  ];
+  const quoted = words.map((word) => /^[\w=./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+  const commandTo = (verb: string): string => `walraft files ${verb} ${quoted.join(" ")}`;
+  const engine = await loadEngineAside("sqlite-wasm");
+  return {
+    disk,
+    queries,
+    clock: new SystemClock(),
+    random: new SystemRandom(),
+    engine,
+    signal,
+    report,
+    commandTo,
+  };
+}
+
+/** Adds the action and the directory to the errors that do not name them. */
+export async function explained<T>(action: string, work: () => MaybePromise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (cause instanceof DirectoryError) throw new Error(`Cannot ${action}: ${cause.message}`, { cause });
+    if (!(cause instanceof SystemError)) {
+      throw cause instanceof Refused ? new Error(cause.message, { cause }) : cause;
+    }
+    const reason = diskFailure(
+      cause,
+      "check that this user owns the directory's files, and that its disk works",
+    );
+    throw new Error(`Cannot ${action}: ${reason}`, { cause });
+  }
+}
+
+/** Connects `--files` to one local directory. While the mount is a standby, the replicated files are read-only. */
+export class MountedFiles implements AsyncDisposable {
+  #cover: Attachment | undefined;
+  readonly #disk: LocalDisk;
+  readonly #options: MountOptions;
+  readonly #context: MountContext;
+
+  /** Checks the local files, and downloads the cluster's. */
+  static async open(
+    plan: MountPlan,
+    record: MountRecord,
+    options: MountOptions,
+    context: MountContext,
+  ): Promise<MountedFiles> {
+    const { directory } = plan;
+    const disk = new LocalDisk(directory);
+    const hasNamedImport = plan.files.some(({ pendingImport }) => pendingImport !== undefined);
+    const ports = await directoryPorts(disk, options, record, context);
+    return await explained(`mount ${directory.path}`, async () => {
+      requireUnreplicatedOutput(disk, record);
+      const replica = new ReplicatedDirectory(record, { imports: options.imports, hasNamedImport }, ports);
+      try {
+        await replica.prepare();
+      } catch (error) {
+        await replica.close();
+        throw error;
+      }
+      return new MountedFiles(directory, replica, disk, options, context);
+    });
+  }
+
+  /** Use `open` instead. */
+  constructor(
+    readonly directory: MountDirectory,
+    readonly replica: ReplicatedDirectory,
+    disk: LocalDisk,
+    options: MountOptions,
+    context: MountContext,
+  ) {
+    this.#disk = disk;
+    this.#options = options;
+    this.#context = context;
+  }
+
+  /** Keeps a standby's files current. The cover waits until the directory needs no repairs, which it could prevent. */
+  follow(plan: MountPlan): Promise<void> {
+    const { directory, replica } = this;
+    return this.#explained(() => {
+      if (this.#cover === undefined && plan.isProtected && replica.isFollowing) {
+        plan.noteCovered();
+        const attached = { directory, replicas: [], guard: replica.standbyGuard, onWrite(): void {} };
+        this.#cover = new Attachment(attached, this.#options.allowsOthers, this.#context.report);
+      }
+      replica.poll();
+    });
+  }
+
+  async uncover(): Promise<void> {
+    await using _cover = this.#cover;
+    this.#cover = undefined;
+  }
+
+  /** See `ReplicatedDirectory.own`. */
+  own(lease: Lease, importNamed: () => Promise<void>): Promise<ChangeGuard> {
+    return this.#explained(() => this.replica.own(lease, importNamed));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    using _disk = this.#disk;
+    await this.uncover();
+    await explained(`record the stop in ${this.directory.path}`, () => this.replica.close());
+  }
+
+  #explained<T>(work: () => MaybePromise<T>): Promise<T> {
+    return explained(`mount ${this.directory.path}`, work);
+  }
+}
+
+/** The command inherits these descriptors, which were opened before the mount, so their writes would bypass it. */
+function requireUnreplicatedOutput(disk: LocalDisk, record: MountRecord): void {
+  for (const output of OUTPUT_DESCRIPTORS.map((number) => new Descriptor(number))) {
+    const target = output.readLink(output.path).toString("latin1");
+    const path = target.slice(disk.path.length + 1);
+    if (!target.startsWith(`${disk.path}/`) || new Exclusions(record).has(path, false)) continue;
+    throw new DirectoryError(
+      `its output is redirected to ${
+        fromRaw(path)
+      }, which cannot be replicated; add an --exclude for that file, ` +
+        "or redirect the output elsewhere",
+    );
+  }
+}

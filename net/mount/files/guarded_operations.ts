@@ -1,0 +1,152 @@
+import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import type { ChangeGuard, GuardedFile } from "../../../core/mount/directory/change_guard.ts";
+import { type Refusal, Refused } from "../../../core/mount/directory/errors.ts";
+import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
+import { localStatusOf } from "../directory/local_disk.ts";
+import { Errno, SystemError } from "../system/libc.ts";
+import type { Inode } from "./inode.ts";
+import { type Link, LocalInode, rawPathOf } from "./local_inode.ts";
+import type { Namespace } from "./namespace.ts";
+
+const FALLOC_KEEP_SIZE = 1;
+const RENAME_EXCHANGE = 2;
+
+const ERRNO: Readonly<Record<Refusal, number>> = {
+  "no space": Errno.NOSPC,
+  "not replicated": Errno.IO,
+  "changed underneath": Errno.PERM,
+  "standby": Errno.ROFS,
+  "file too large": Errno.FBIG,
+  "path too long": Errno.NAMETOOLONG,
+  // `mv` and most libraries then copy the files instead.
+  "too many paths to move": Errno.XDEV,
+};
+
+/**
+ * Passes the operations on ordinary files through the guard of `--files`. Without a guard, and for a named
+ * database's files, each method only calls `work`.
+ */
+export class GuardedOperations {
+  readonly #guard: ChangeGuard | undefined;
+  readonly #names: Pick<Namespace, "isReplicated">;
+  readonly #report: (message: string) => void;
+
+  constructor(
+    guard: ChangeGuard | undefined,
+    names: Pick<Namespace, "isReplicated">,
+    report: (message: string) => void,
+  ) {
+    this.#guard = guard;
+    this.#names = names;
+    this.#report = report;
+  }
+
+  access<T>(inode: Inode, isWriting: boolean, work: () => MaybePromise<T>): MaybePromise<T> {
+    return andThen(this.#onFile(inode, () => {}, (guard, file) => guard.access(file, isWriting)), work);
+  }
+
+  write(
+    inode: Inode,
+    at: number,
+    length: number,
+    isMapped: boolean,
+    work: () => MaybePromise<void>,
+  ): MaybePromise<void> {
+    return this.#onFile(inode, work, (guard, file) => guard.write(file, at, length, isMapped, work));
+  }
+
+  change(inode: Inode, size: number | undefined, work: () => MaybePromise<void>): MaybePromise<void> {
+    return this.#onFile(inode, work, (guard, file) => guard.change(file, size, work));
+  }
+
+  /** The other modes change content without a write. Programs fall back to writing zeros. */
+  allocate(inode: Inode, end: number, mode: number, work: () => MaybePromise<void>): MaybePromise<void> {
+    return this.#onFile(inode, work, (guard, file) => {
+      if ((mode & ~FALLOC_KEEP_SIZE) !== 0) throw new SystemError(Errno.OPNOTSUPP);
+      return guard.change(file, end, work);
+    });
+  }
+
+  /** A named database's fsync can follow its commit point, so it never waits or fails. */
+  sync(inode: Inode, work: () => MaybePromise<void>): MaybePromise<void> {
+    return this.#onFile(inode, work, (guard) => Promise.all([work(), guard.sync()]).then(() => {}));
+  }
+
+  create<T>(link: Link, isDirectory: boolean, work: () => T): MaybePromise<T> {
+    return this.#onNames([link], work, (guard, [path]) => guard.create(path!, isDirectory, work));
+  }
+
+  remove(link: Link, work: () => MaybePromise<void>): MaybePromise<void> {
+    return this.#onNames([link], work, (guard, [path]) => guard.remove(path!, work));
+  }
+
+  rename(from: Link, to: Link, flags: number, work: () => void): MaybePromise<void> {
+    const isExchange = (flags & RENAME_EXCHANGE) !== 0;
+    return this.#onNames(
+      [from, to],
+      work,
+      (guard, paths) =>
+        guard.rename(paths[0]!, paths[1]!, isExchange, this.#atSamePaths([from, to], paths, work)),
+    );
+  }
+
+  link<T>(inode: LocalInode, to: Link, work: () => T): MaybePromise<T> {
+    return this.#onNames(
+      [to],
+      work,
+      (guard, paths) => guard.link(fileOf(inode), paths[0]!, this.#atSamePaths([to], paths, work)),
+    );
+  }
+
+  /** While delayed work waits, a directory above it may be renamed. The kernel then looks up the paths again. */
+  #atSamePaths<T>(links: readonly Link[], paths: readonly Path[], work: () => T): () => T {
+    return () => {
+      if (links.some((link, index) => pathOfLink(link) !== paths[index])) throw new SystemError(Errno.STALE);
+      return work();
+    };
+  }
+
+  #onFile(
+    inode: Inode,
+    work: () => MaybePromise<void>,
+    guarded: (guard: ChangeGuard, file: GuardedFile) => MaybePromise<void>,
+  ): MaybePromise<void> {
+    const guard = this.#guard;
+    if (guard === undefined || !(inode instanceof LocalInode)) return work();
+    return this.#translated(() => guarded(guard, fileOf(inode)));
+  }
+
+  #onNames<T>(
+    links: readonly Link[],
+    work: () => MaybePromise<T>,
+    guarded: (guard: ChangeGuard, paths: readonly Path[]) => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const guard = this.#guard;
+    if (guard === undefined || links.some((link) => this.#names.isReplicated(link))) return work();
+    const paths = links.map(pathOfLink).filter((path) => path !== undefined);
+    if (paths.length < links.length) throw new SystemError(Errno.NOENT);
+    return this.#translated(() => guarded(guard, paths));
+  }
+
+  #translated<T>(work: () => MaybePromise<T>): MaybePromise<T> {
+    return attempt(work, (result) => result, (error) => {
+      if (!(error instanceof Refused)) throw error;
+      this.#report(error.message);
+      throw new SystemError(ERRNO[error.reason]);
+    });
+  }
+}
+
+function fileOf(inode: LocalInode): GuardedFile {
+  return {
+    identity: inode.identity,
+    path: () => rawPathOf(inode),
+    status: () => localStatusOf(inode.status()),
+  };
+}
+
+/** Returns undefined if the directory was deleted. */
+function pathOfLink({ parent, name }: Link): Path | undefined {
+  const above = rawPathOf(parent);
+  return above === undefined ? undefined : joinPath(above, name);
+}

@@ -1,0 +1,65 @@
+import { NodeError } from "../../core/base/errors.ts";
+import { SystemClock } from "../../core/host/system_clock.ts";
+import { acquireLease, type Lease, type StandbyOptions } from "../../core/mount/lease.ts";
+import type { MountRequest } from "../../core/service/mounts.ts";
+import type { MountContext, MountOptions } from "./mount_options.ts";
+import type { MountPlan } from "./mount_plan.ts";
+import { readProcFile } from "./system/descriptor.ts";
+import { bootTimeMs } from "./system/libc.ts";
+
+/** With the host name, this stays within the cluster's limit for an owner's name. */
+const HOLDER_PATH_LENGTH_MAX = 180;
+
+/** What `--files` adds to a request. `isNew` is set if missing databases may be created. */
+type FilesRequest = Pick<MountRequest, "directory" | "changesRecord" | "position" | "setAside"> & {
+  readonly isNew: boolean;
+};
+
+interface Waiting extends Pick<StandbyOptions, "onWait"> {
+  files(): FilesRequest | undefined;
+}
+
+/** Waits until this process owns all of the plan's databases. Returns undefined if a signal arrives first. */
+export async function waitForLease(
+  plan: MountPlan,
+  { files, onWait }: Waiting,
+  { timeoutMs }: MountOptions,
+  { cluster, signal }: MountContext,
+): Promise<Lease | undefined> {
+  const clock = new SystemClock();
+  const key = crypto.randomUUID();
+  const request = (): MountRequest => {
+    const { isNew, ...own }: FilesRequest = files() ?? { isNew: true };
+    const databases = plan.files.map((file) => ({
+      name: file.database,
+      mayCreate: isNew && !plan.existed(file),
+    }));
+    if (own.directory !== undefined) databases.push({ name: own.directory.database, mayCreate: isNew });
+    return { key, holder: holderName(plan.directory.path), databases, ...own };
+  };
+  try {
+    const ports = { cluster, clock: { nowMs: bootTimeMs, after: clock.after.bind(clock) } };
+    return await acquireLease(ports, { request, onWait, timeoutMs, signal });
+  } catch (cause) {
+    if (!(cause instanceof NodeError) || cause.code !== "database_not_found") throw cause;
+    const lost = `${cause.message}. It existed before, so check --url, or restore it.`;
+    if (files()?.isNew === false) {
+      throw new Error(`${lost} To start with an empty database, create it with walraft create`, { cause });
+    }
+    const recorded = plan.files.filter((file) => plan.existed(file)).map(({ placeholder }) =>
+      placeholder.path
+    );
+    if (recorded.length === 0) throw cause;
+    throw new Error(
+      `${lost} To start with an empty database, remove its placeholder (${recorded.join(", ")})`,
+      {
+        cause,
+      },
+    );
+  }
+}
+
+function holderName(directory: string): string {
+  const host = readProcFile("/proc/sys/kernel/hostname").trim();
+  return `${host}:${directory.slice(-HOLDER_PATH_LENGTH_MAX)}`.replace(/\p{C}/gu, "?");
+}

@@ -487,6 +487,9 @@ export class Database {
         purpose: "any",
         ...callLimits(options, TRANSFER_MS_DEFAULT),
         signal,
+      }).then((response) => {
+        options.onIndex?.(Number(response.headers.get("walraft-index")));
+        return response;
       });
     const { startTimer } = this.#runner.runtime;
     return downloadStream(open, {

@@ -22,7 +22,7 @@ lists the failures and the exit code is 1. When writing to standard output, only
 the backup is complete, so use set -o pipefail in scripts.
 
 Tokens, quotas and change feed consumers are saved only by --all with an admin token. In a fleet, --all saves
-the databases of all clusters, and fails if one is unavailable.
+the databases of all clusters, and fails if one is unavailable. It saves a mount's databases at one log index.
 
 To recover deleted rows, back up the database with --as-of and restore the file under another name.
 

@@ -13,6 +13,9 @@ import { statOf } from "./file_stream.ts";
 import { inClusterOf, ownClusterOf, saveOtherSettings, settingsFileOf } from "./fleet_backup.ts";
 import { findReplaced, FleetRestore } from "./fleet_restore.ts";
 import { RangeChange } from "./index_range.ts";
+import { backUpJointly, describeJointResult } from "./joint_backup.ts";
+import { findMountGroups } from "./mount_groups.ts";
+import { once } from "./once.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
@@ -42,7 +45,8 @@ export async function runBackup(
   const listed = await findDatabases(options, context);
   const present = new Map(listed.map((each) => [each.name, each]));
   const pointInTime = asOf === undefined ? {} : { asOf };
-  const call = { level, signal, timeoutMs: options.timeoutMs, replace, ...pointInTime };
+  const download = { level, signal, timeoutMs: options.timeoutMs, ...pointInTime };
+  const call = { ...download, replace };
   if (present.size === 0 && asOf === undefined) {
     throw new Error("Nothing to back up: the cluster has no databases");
   }
@@ -55,16 +59,29 @@ export async function runBackup(
     name,
     file: path,
   }));
-  const code = await copyEach(copies, context, async ({ name }) => {
-    const file = entries === undefined ? path : await pathForName(path, entries, name, ".db");
+  const save = async (
+    name: string,
+    begun?: AsyncIterable<Uint8Array>,
+    concurrent: readonly string[] = [],
+  ): Promise<string> => {
+    const file = entries === undefined ? path : await pathForName(path, entries, name, ".db", concurrent);
     using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name)?.bytes : undefined);
-    const bytes = await saveDatabase(client.database(name), file, call, output, (n) => bar.update(n));
+    const source = begun === undefined ? client.database(name) : { backup: () => begun };
+    const bytes = await saveDatabase(source, file, call, output, (n) => bar.update(n));
     if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
     if (!isStandardOutput(file)) {
       await saveRelease(name, file, { level, ...pointInTime }, await inClusterOf(name, context));
     }
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
-  });
+  };
+  const groups = database === undefined ? await findMountGroups(listed, client, { level, signal }) : [];
+  const saveWithMount = new Map(groups.flatMap((names) => {
+    const backup = once(() =>
+      backUpJointly(client, names, download, (name, begun) => save(name, begun, names))
+    );
+    return names.map((name) => [name, async () => describeJointResult(await backup(), name)] as const);
+  }));
+  const code = await copyEach(copies, context, ({ name }) => saveWithMount.get(name)?.() ?? save(name));
   if (database === undefined) {
     await saveOrigin(path, { timeMs, databases: listed }, context);
     const note = await saveOtherSettings(path, listed, call, context);

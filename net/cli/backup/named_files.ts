@@ -12,15 +12,18 @@ export async function entriesOf(directory: string): Promise<Set<string>> {
  * would share a path. To avoid such a collision, this function adds a suffix that encodes the name's case.
  * @param entries the result of `entriesOf`. The same set can be reused after files are created for other
  * names.
+ * @param concurrent the names whose files are being created at the same time
  */
 export async function pathForName(
   directory: string,
   entries: ReadonlySet<string>,
   name: string,
   extension = "",
+  concurrent: readonly string[] = [],
 ): Promise<string> {
   const [plain, suffixed] = [name + extension, withCaseSuffix(name) + extension];
+  const mayCollide = concurrent.some((other) => other < name && other.toLowerCase() === name.toLowerCase());
   const isPlain = entries.has(plain) ||
-    (!entries.has(suffixed) && await statOf(`${directory}/${plain}`) === undefined);
+    (!entries.has(suffixed) && !mayCollide && await statOf(`${directory}/${plain}`) === undefined);
   return `${directory}/${isPlain ? plain : suffixed}`;
 }

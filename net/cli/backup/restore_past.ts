@@ -10,6 +10,7 @@ import { printWarnings } from "./upload.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
 import { type Destination, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
+import { noteRestOfMount } from "./mount_groups.ts";
 import { withTokenWarning } from "./restored_tokens.ts";
 
 export const PAST = [
@@ -95,6 +96,7 @@ export async function restorePast(
   noteCorruptFiles(damagedFiles, output);
   printWarnings(database, warnings, output);
   if (warning !== undefined) output.stderr(`Warning: ${warning}\n`);
+  await noteRestOfMount([database], context);
   return EXIT.ok;
 }
 

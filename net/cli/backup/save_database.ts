@@ -1,7 +1,7 @@
 /** Saves one database to a file or to standard output, for `backup` and the shell's `.backup`. */
 import { dirname } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { type BackupOptions, type Database, isWalraftError } from "../../client/mod.ts";
+import { type BackupOptions, isWalraftError } from "../../client/mod.ts";
 import { standardStreamOf } from "../../common/special_files.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
 import { writeChunks } from "./file_stream.ts";
@@ -27,7 +27,7 @@ interface SaveOptions extends BackupOptions {
  * the destination.
  */
 export async function saveDatabase(
-  database: Database,
+  database: { backup(options: BackupOptions): AsyncIterable<Uint8Array> },
   path: string,
   { replace, ...options }: SaveOptions,
   output: Output,

@@ -41,7 +41,7 @@ const METHODS = {
   "tx.module": [[], ["dryRun", "asOf"]],
   migrate: [["foreignKeys", "dryRun"]],
   migrateAll: [["foreignKeys", "dryRun"]],
-  backup: [["asOf"]],
+  backup: [["asOf", "onIndex"]],
   checkpoint: [["mode"]],
   unmark: [[], DRY_RUN],
   restore: [["ifUnchangedSince", "undone", "keepAs", "dryRun"]],

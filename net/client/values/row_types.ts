@@ -97,9 +97,11 @@ export interface BackupOptions extends CallOptions {
   readonly level?: "linearizable" | "stale";
   /** The point in time to back up: a log index, a `Date` or an ISO 8601 time with a time zone. */
   readonly asOf?: AsOf;
+  /** Receives the backup's log index before its first bytes. Pass it as `asOf` to back up another database with it. */
+  readonly onIndex?: (index: number) => void;
 }
 
-export interface ListOptions extends Omit<BackupOptions, "asOf"> {
+export interface ListOptions extends Omit<BackupOptions, "asOf" | "onIndex"> {
   /** Lists only names that start with this prefix. */
   readonly prefix?: string | undefined;
   /** Lists only names that sort after this one. To paginate, pass the last name on the previous page. */

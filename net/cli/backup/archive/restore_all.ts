@@ -23,6 +23,7 @@ import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from ".
 import { beginRestore, endRestore, isUnfinished } from "./unfinished_restore.ts";
 import { BeforeArrival, type FleetRestore } from "../fleet_restore.ts";
 import { RangeChange } from "../index_range.ts";
+import { olderFilesWarnings, readRecords } from "../mount_groups.ts";
 import { once } from "../once.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
@@ -111,6 +112,9 @@ export async function runRestoreAll(
     await restoreSettings(settings, replace, context);
     if (describeLoss(settings) !== undefined) run.older.push(SETTINGS_DATABASE);
   }
+  // Only this cluster's settings have the records if the archive is its own.
+  const records = await readRecords(fleet === undefined ? client : client.pinned(), { signal });
+  for (const warning of olderFilesWarnings(records, run.timesMs)) output.stderr(warning);
   await fleet?.copyTokens();
   if (!isOwn) await restoreReleases(source, sinceIndex, context);
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
@@ -206,6 +210,8 @@ async function takeOver(
 class DatabasesRun {
   /** The databases that were restored without their latest changes. */
   readonly older: string[] = [];
+  /** The time of each restored database's state. */
+  readonly timesMs = new Map<string, number>();
   readonly #failed: string[] = [];
   readonly #counts = {
     restored: 0,
@@ -312,8 +318,14 @@ class DatabasesRun {
         await this.#options.prepare(name, file.path);
       };
       const database = { directory: name, name, onBytes, prepare };
-      const { summary, loss } = await restoreOne(this.#source, database, this.#options, this.#context);
+      const { summary, loss, timeMs } = await restoreOne(
+        this.#source,
+        database,
+        this.#options,
+        this.#context,
+      );
       this.#counts.restored++;
+      this.timesMs.set(name, timeMs);
       if (loss === undefined) return summary;
       this.older.push(name);
       return `${summary}; ${loss}`;

@@ -10,6 +10,7 @@ import { formatBytes } from "../../../common/table_format.ts";
 import { openStream } from "../file_stream.ts";
 import { findReplaced } from "../fleet_restore.ts";
 import { type Destination, replaceDatabase } from "../kept_copy.ts";
+import { noteRestOfMount } from "../mount_groups.ts";
 import { openSource } from "../source.ts";
 import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
@@ -34,6 +35,7 @@ export class DatabaseExists extends Error {}
 interface RestoredState {
   /** A description of the result for the user. */
   readonly summary: string;
+  readonly timeMs: number;
   /**
    * A warning for the user. It is set if corrupt or missing archive files made the restored state older than
    * requested.
@@ -117,7 +119,11 @@ export async function restoreOne(
   printWarnings(name, warnings, context.output);
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;
   const size = formatBytes(file.pageCount * file.pageSize);
-  return { summary: `restored as of ${timeText(file.timeMs)}, ${size}${replaced}`, loss: describeLoss(file) };
+  return {
+    summary: `restored as of ${timeText(file.timeMs)}, ${size}${replaced}`,
+    timeMs: file.timeMs,
+    loss: describeLoss(file),
+  };
 }
 
 export function describeLoss({ isOlder, damaged }: FetchedDatabase): string | undefined {
@@ -146,6 +152,7 @@ export async function runRestoreOne(
   bar.end();
   output.stdout(`${name}: ${summary}\n`);
   await restoreRelease(name, async () => (await archivedReleases(source))(directory), context);
+  await noteRestOfMount([name], context);
   if (loss === undefined) return EXIT.ok;
   throw new Error(`${name} was restored, but ${loss}`);
 }

@@ -1,0 +1,80 @@
+/** Finds the databases that belong to one mount, and are therefore consistent only at one log index. */
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { timeText } from "../../../core/base/text/time_text.ts";
+import { databasesIn, SELECT_RECORDS } from "../../../core/group/mounts/record_table.ts";
+import type { MountRecord } from "../../../core/service/mounts.ts";
+import { type BackupOptions, type Client, type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
+import type { ClientContext } from "../connection/client_command.ts";
+import { inClusterOf } from "./fleet_backup.ts";
+
+type ReadOptions = Pick<BackupOptions, "level" | "signal">;
+
+/** Returns each database's record, or none if the token cannot read the settings. */
+export async function readRecords(client: Client, options: ReadOptions): Promise<Map<string, MountRecord>> {
+  try {
+    const settings = client.database(SETTINGS_DATABASE);
+    const { rows } = await settings.query<{ database: string; record: string }>(SELECT_RECORDS, [], options);
+    return new Map(rows.map(({ database, record }) => [database, JSON.parse(record)]));
+  } catch (error) {
+    const codes = ["forbidden", "database_not_found", "sql_error"];
+    if (isWalraftError(error) && codes.includes(error.code)) return new Map();
+    throw error;
+  }
+}
+
+/** Returns the sets of listed databases that share a record or, without one, a current owner. */
+export async function findMountGroups(
+  listed: readonly DatabaseInfo[],
+  client: Client,
+  options: ReadOptions,
+): Promise<string[][]> {
+  const groups: string[][] = [];
+  const fleet = listed[0]?.cluster === undefined
+    ? undefined
+    : await client.fleet({ ...options, level: "stale" });
+  for (const [cluster, databases] of Map.groupBy(listed, (each) => each.cluster)) {
+    const own = fleet === undefined
+      ? client
+      : client.pinned(fleet.clusters.find(({ name }) => name === cluster));
+    const hasSettings = fleet !== undefined || databases.some(({ name }) => name === SETTINGS_DATABASE);
+    const records = hasSettings ? await readRecords(own, options) : undefined;
+    const { mounts = [] } = await own.cluster(options.signal && { signal: options.signal });
+    const owners = new Map(mounts.map(({ database, owner }) => [database, `owner ${owner}`]));
+    const byMount = Map.groupBy(databases, ({ name }) => owners.get(name) ?? records?.get(name)?.database);
+    for (const [mount, members] of byMount) {
+      if (mount !== undefined && members.length > 1) groups.push(members.map(({ name }) => name));
+    }
+  }
+  return groups;
+}
+
+/** Prints a note if the databases were restored without the rest of their mount. It never fails. */
+export async function noteRestOfMount(restored: readonly string[], given: ClientContext): Promise<void> {
+  const [name] = restored as [string];
+  const record = await inClusterOf(name, given)
+    .then(({ client, signal }) => readRecords(client, { signal }))
+    .then((records) => records.get(name), () => undefined);
+  const rest = record === undefined ? [] : databasesIn(record).filter((each) => !restored.includes(each));
+  if (rest.length === 0) return;
+  given.output.stderr(
+    `Note: ${name} is mounted together with ${
+      rest.join(", ")
+    }. Unless all of them have the same point in time, ` +
+      "rows can refer to missing files\n",
+  );
+}
+
+/** @param timesMs the time of each restored database's state */
+export function olderFilesWarnings(
+  records: ReadonlyMap<string, MountRecord>,
+  timesMs: ReadonlyMap<string, number>,
+): string[] {
+  return [...records].flatMap(([name, { database: files }]) => {
+    const [namedMs, filesMs] = [timesMs.get(name), timesMs.get(files)];
+    if (namedMs === undefined || filesMs === undefined || filesMs >= namedMs) return [];
+    return `Warning: the files in ${files} (${timeText(filesMs)}) are older than ${name} (${
+      timeText(namedMs)
+    }). ` +
+      `If the application stored files between these times, ${name} can refer to missing ones\n`;
+  });
+}

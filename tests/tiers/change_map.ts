@@ -51,12 +51,14 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
 
   "net/cli/": "cluster/command_line cluster/special_files",
   "net/cli/admin/": "cluster/access cluster/activity cluster/members cluster/quotas cluster/recover",
-  "net/cli/backup/": "archive/ cluster/export_load cluster/restored_indexes cluster/undone",
+  "net/cli/backup/":
+    "archive/ cluster/export_load cluster/mount_backups cluster/restored_indexes cluster/undone",
   "net/cli/bench/": "cluster/bench",
   "net/cli/certs/": "cluster/member_tls cluster/rotation clients/tls",
   "net/cli/demo/": "build/manual_examples clients/quick_starts",
   "net/cli/deployment/": "build/containers/ cluster/kubernetes cluster/service",
   "net/cli/dev/": "cluster/dev clients/tutorial",
+  "net/cli/files/": "cluster/stored_files",
   "net/cli/fleet/": "cluster/fleet_ clients/fleet",
   "net/cli/monitoring/": "cluster/monitoring",
   "net/cli/mount/": "mount/",

@@ -1,0 +1,157 @@
+/** Backs up, rolls back and restores a mount whose row counts show whether its databases are from one instant. */
+import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { connectMounts } from "../../net/mount/connection/mount_connection.ts";
+import { archived, clientOf, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
+import { CALL_MS, directoryRequest, mountDirectory, mountRequest } from "../support/mounted_file.ts";
+import { runCommand } from "../support/run_command.ts";
+import { RELEASE_0_9, testReleases } from "./older_program.ts";
+import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
+
+const TOKEN = "the-token-of-the-administrator";
+const INSERT = "INSERT INTO t VALUES (1)";
+const COUNT = "SELECT count(*) AS count FROM t";
+const RECORDED = /shop: it is recorded with the options/;
+
+async function start(...extra: string[]) {
+  const cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--token", TOKEN, ...extra]);
+  const { url } = await cluster.leader();
+  const mounts = connectMounts({ urls: [url], token: TOKEN });
+  return {
+    url,
+    mounts,
+    client: clientOf(cluster, TOKEN),
+    run: (...words: string[]) => runCommand(words[0]!, "--url", url, "--token", TOKEN, ...words.slice(1)),
+    mountAlone: () => mounts.acquireMount(mountRequest("web2", "shop"), CALL_MS),
+    async [Symbol.asyncDispose]() {
+      mounts.close();
+      await cluster[Symbol.asyncDispose]();
+    },
+  };
+}
+
+/** Each row of `shop` follows its row in `files`. */
+function assertOneInstant([shop, files]: readonly number[]): void {
+  ok(files === shop || files === shop! + 1, `${shop} rows and ${files} files`);
+}
+
+Deno.test("a writing mount is backed up and rolled back at one log index, and a restore keeps its record", async () => {
+  using directory = temporaryDirectory();
+  await using node = await start("--retain", "1h");
+  const { client, run } = node;
+  // Its download separates those of the mount's databases.
+  await client.database("middle").execute("CREATE TABLE t AS SELECT randomblob(4000000)");
+  const { token } = await client.createToken({
+    grants: ["shop", "files", "middle"].map((database) => ({
+      database,
+      right: "schema",
+    })),
+  });
+  const limited = connectMounts({ urls: [node.url], token });
+  const { shop, files } = await mountDirectory(limited);
+  let isWriting = true;
+  const writing = (async () => {
+    while (isWriting) for (const file of [files, shop]) await file.commit(INSERT).then(() => file.renew());
+  })();
+  let timeMs = 0;
+  for (const [name, secret] of Object.entries({ first: TOKEN, limited: token, admin: TOKEN })) {
+    timeMs = Date.now();
+    const { code, out } = await run("backup", "--all", `${directory.path}/${name}`, "--token", secret);
+    equal(code, 0);
+    match(
+      out,
+      /^files: saved .*, at index (\d+) with shop\nmiddle: .*\nshop: saved .*, at index \1 with files$/m,
+    );
+    assertOneInstant(["shop", "files"].map((database) => {
+      using copy = new DatabaseSync(`${directory.path}/${name}/${database}.db`);
+      return Number(copy.prepare(COUNT).get()!.count);
+    }));
+  }
+  const rollBack = () =>
+    run("rollback", "shop", "--with", "files", "--as-of", new Date(timeMs).toISOString());
+  match((await rollBack()).err, /^walraft rollback: Cannot roll back shop: web1 has mounted it/);
+  isWriting = false;
+  await writing;
+  await shop.release();
+  limited.close();
+  match((await run("backup", "--all", `${directory.path}/stopped`)).out, /at index \d+ with files$/m);
+
+  const counts = () =>
+    Promise.all(
+      ["shop", "files"].map(async (name) => Number((await client.database(name).first(COUNT))!.count)),
+    );
+  const before = await counts();
+  match((await run("rollback", "shop", "--with", "typo", "--as-of", "1s")).err, /no database typo/);
+  deepStrictEqual(await counts(), before);
+  const { code, err } = await rollBack();
+  deepStrictEqual([code, err], [0, ""]);
+  assertOneInstant(await counts());
+  ok((await counts())[0]! < before[0]!);
+  match(
+    (await run("rollback", "shop", "--as-of", "1s", "--keep-as", "kept")).err,
+    /mounted together with files/,
+  );
+  await rejects(node.mountAlone(), RECORDED);
+
+  await using other = await start();
+  equal((await other.run("restore", "--all", `${directory.path}/limited`)).code, 0);
+  await rejects(other.mountAlone(), /Cannot mount shop without --files/);
+  equal((await other.run("restore", "--all", `${directory.path}/admin`, "--replace")).code, 0);
+  await rejects(other.mountAlone(), RECORDED);
+});
+
+Deno.test("a restore from an archive keeps the record, and warns if the files are older", async () => {
+  using directory = temporaryDirectory();
+  const archive = `file://${directory.path}`;
+  {
+    await using lost = await start("--archive", archive, "--archive-every", "1s");
+    const { shop } = await mountDirectory(lost.mounts);
+    await archived(lost.client, storeAt(archive));
+    await shop.commit(INSERT);
+    await archived(lost.client, storeAt(archive));
+  }
+  await using node = await start();
+  const { code, out, err } = await node.run("restore", "--all", archive);
+  const [filesTime, shopTime] = ["files", "shop"].map((name) =>
+    new RegExp(`${name}: restored as of (.*?),`).exec(out)![1]
+  );
+  equal(code, 0);
+  ok(err.startsWith(`Warning: the files in files (${filesTime}) are older than shop (${shopTime}).`), err);
+  equal(err.split("\n").length, 2);
+  await rejects(node.mountAlone(), RECORDED);
+});
+
+testReleases(
+  "--files needs every node upgraded, and other mounts do not",
+  [RELEASE_0_9],
+  async ({ program }) => {
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"], program);
+    const [old, upgraded] = [cluster.nodes[0]!, cluster.addNode()];
+    upgraded.program = PRESENT_PROGRAM;
+    upgraded.start();
+    await cluster.ready();
+    const assertRejected = async (url: string, message: RegExp): Promise<void> => {
+      const mounts = connectMounts({ urls: [url] });
+      try {
+        await rejects(mounts.acquireMount(directoryRequest("web1"), CALL_MS), { message, retry: "never" });
+        const { owner } = await mounts.acquireMount(mountRequest("web2", "shop"), CALL_MS);
+        await mounts.renewMount(owner, CALL_MS, { position: 1 });
+        match((await runCommand("status", "--url", url)).out, /^shop is mounted by web2/m);
+        await mounts.releaseMount(owner, CALL_MS);
+      } finally {
+        mounts.close();
+      }
+    };
+    await assertRejected(
+      old.url,
+      /runs an older version of walraft, which has no --files; upgrade all nodes/,
+    );
+    await assertRejected(upgraded.url, /The leader runs an older version of walraft, which has no --files/);
+    await clientOf(cluster).transfer(2);
+    await eventually("the upgraded node leads", async () => await cluster.leader() === upgraded);
+    await assertRejected(
+      upgraded.url,
+      /node 1 runs an older version of walraft, which has no mounts with --files/,
+    );
+  },
+);

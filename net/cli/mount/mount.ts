@@ -4,7 +4,7 @@ import { DIRECTORY_OPTIONS, readDirectoryOptions } from "./directory_options.ts"
 
 export const MOUNT = clientCommand({
   name: "mount",
-  summary: "replicate an unmodified application's databases and files, with a standby (experimental; Linux)",
+  summary: "replicate an application's databases and files, with a standby (experimental; Linux)",
   args: [
     { name: "<directory>", help: "the directory in which the application keeps its data" },
     { name: "[command...]", help: "the application and its arguments, after --" },

@@ -209,6 +209,14 @@ export interface PreparedText {
 export interface AddedFunction {
   /** Whether the same arguments always produce the same result. */
   readonly isDeterministic: boolean;
+  /**
+   * Where a statement that calls the function may run. Choose `inline` only if a call with short arguments takes
+   * microseconds, and its result depends on nothing but those arguments. The main thread cannot be interrupted, and an
+   * executor that replays an inline transaction must get the same results.
+   */
+  readonly place: "inline" | "executor";
+  /** For an `inline` function, selects the calls that do not meet those conditions. */
+  readonly needsExecutor?: (values: readonly SqlValue[]) => boolean;
   /** By default, the function accepts any number of arguments. */
   readonly argumentCount?: number;
   /**
@@ -232,7 +240,7 @@ export interface AddedFunction {
   run(values: readonly SqlValue[], shouldStop: () => boolean): SqlValue;
 }
 
-/** An aggregate function of one argument. It skips NULL, and cannot be used as a window function. */
+/** An aggregate function of one argument. It skips NULL, never runs inline, and cannot be used as a window function. */
 export interface AddedAggregate {
   /** Returns the state for one group. An exception from either method becomes the statement's error. */
   start(): { add(value: NonNullable<SqlValue>): void; result(): SqlValue };

@@ -135,7 +135,11 @@ Deno.test("a session's random numbers depend only on its own seed", async () => 
 Deno.test("the clock, functions and temporary files belong to the calling session", async () => {
   const pool = new InstancePool(1);
   const open = (name: string, temporaryBytesMax: number): Promise<SqlDatabase> => {
-    const functions: AddedFunctions = new Map([["walraft_name", { isDeterministic: true, run: () => name }]]);
+    const functions: AddedFunctions = new Map([["walraft_name", {
+      isDeterministic: true,
+      place: "executor",
+      run: () => name,
+    }]]);
     return withTable({ pool, functions, limits: { temporaryBytesMax, cacheKib: 100 } });
   };
   const [first, second] = [await open("first", 0), await open("second", 64 * MIB)];
@@ -192,7 +196,7 @@ Deno.test("a session is not swapped out while SQLite is calling back into it", a
   const run = (): number => inner.execute("INSERT INTO t VALUES (1)").changes as number;
   const outer = await withTable({
     pool,
-    functions: new Map([["walraft_id", { isDeterministic: false, run }]]),
+    functions: new Map([["walraft_id", { isDeterministic: false, place: "executor", run }]]),
   });
   outer.execute("INSERT INTO t VALUES (walraft_id()), (walraft_id())");
   assert.deepEqual(await outer.rows("SELECT count(*) FROM t"), [[2]]);

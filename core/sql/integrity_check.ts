@@ -143,7 +143,11 @@ export class IntegrityCheck {
     if (this.#standIns.has(description)) return false;
     this.#standIns.set(description, foldCase(name));
     if (kind === "collation") connection.addCollation(name, { compare: () => 1 });
-    else connection.addFunction(name, { isDeterministic: true, run: () => null }, () => false);
+    else {connection.addFunction(name, {
+        isDeterministic: true,
+        place: "executor",
+        run: () => null,
+      }, () => false);}
     return true;
   }
 

@@ -14,6 +14,8 @@ export interface SessionLimits {
   readonly heapBytesMax: number;
   /** The maximum size of a string, blob or row. */
   readonly valueBytesMax: number;
+  /** Whether the session runs inline statements, whose function calls are limited. See `inline_function.ts`. */
+  readonly limitsCalls: boolean;
   readonly resultRowsMax: number;
   readonly resultBytesMax: number;
   readonly idempotencyAnswerBytesMax: number;
@@ -48,6 +50,7 @@ export const DEFAULT_SESSION_LIMITS: SessionLimits = {
   temporaryBytesMax: LIMITS.temporaryBytesMax,
   heapBytesMax: LIMITS.engineHeapBytesMax,
   valueBytesMax: LIMITS.valueBytesMax,
+  limitsCalls: false,
   resultRowsMax: LIMITS.resultRowsMax,
   resultBytesMax: LIMITS.resultBytesMax,
   idempotencyAnswerBytesMax: LIMITS.idempotencyAnswerBytesMax,

@@ -566,7 +566,7 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
   test("custom functions accept and return every value type, and a schema cannot call them", async () => {
     const { connection } = await openWriter(load());
     const add = (name: string, run: (values: readonly SqlValue[]) => SqlValue, more = {}): void =>
-      connection.addFunction(name, { isDeterministic: true, run, ...more }, () => false);
+      connection.addFunction(name, { isDeterministic: true, place: "executor", run, ...more }, () => false);
     add("same", ([value = null]) => value);
     add(
       "kinds",

@@ -20,6 +20,7 @@ export const EXTENSION = { ms: 1, checksMax: 1_024 };
 export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
   progressOperations: OPERATIONS_PER_CHECK,
   valueBytesMax: 16 * 1024,
+  limitsCalls: true,
   resultBytesMax: 64 * 1024,
   // Keep the WAL small, because a checkpoint copies every WAL page into the overlay.
   walBytesMax: 1024 * 1024,

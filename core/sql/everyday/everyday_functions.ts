@@ -8,7 +8,7 @@ export interface FunctionInputs {
   randomBytes(count: number): Uint8Array;
 }
 
-interface EverydayFunction extends Pick<AddedFunction, "isDeterministic" | "argumentCount"> {
+interface EverydayFunction extends Pick<AddedFunction, "isDeterministic" | "place" | "argumentCount"> {
   run(values: readonly SqlValue[], inputs: FunctionInputs): SqlValue;
   /** What to do instead of calling the function in a schema. */
   readonly alternative: string;
@@ -16,9 +16,10 @@ interface EverydayFunction extends Pick<AddedFunction, "isDeterministic" | "argu
 
 const UUID = {
   isDeterministic: false,
+  place: "executor",
   argumentCount: 0,
   alternative: "call it in the INSERT, or build the default from hex(randomblob(16))",
-};
+} as const;
 const UNARY = {
   isDeterministic: true,
   argumentCount: 1,
@@ -31,10 +32,12 @@ export const EVERYDAY_FUNCTIONS: ReadonlyMap<string, EverydayFunction> = new Map
   ["uuid7", { ...UUID, run: (_, inputs) => toUuid(7, timeDigits(inputs) + hexOf(inputs.randomBytes(10))) }],
   ["text_casefold", {
     ...UNARY,
+    place: "executor",
     run: ([value = null]) => typeof value === "string" ? casefold(value) : value,
   }],
   ["at_time_zone", {
     ...UNARY,
+    place: "executor",
     argumentCount: 2,
     run: ([time = null, zone = null]) => atTimeZone(time, zone),
   }],

@@ -259,7 +259,7 @@ export class ReservedRowids {
   #startAt(first: number): void {
     if (this.#first === undefined) {
       const run = ([row]: readonly SqlValue[]): bigint => BigInt(this.#first! + Number(row));
-      const rowid = { isDeterministic: false, argumentCount: 1, run };
+      const rowid = { isDeterministic: false, place: "executor", argumentCount: 1, run } as const;
       this.#session.connection.addFunction(ROWID_FUNCTION, rowid, () => false);
     }
     this.#first = first;

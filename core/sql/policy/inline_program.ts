@@ -37,7 +37,7 @@ const INLINE_OPERATIONS = words(`
   ClrSubtype IfEmpty
 `);
 const FUNCTION_OPERATIONS = words("Function PureFunc");
-/** Functions that cost no more than arithmetic on the same values. */
+/** SQLite's functions that cost no more than arithmetic on the same values. See also `AddedFunction.place`. */
 const INLINE_FUNCTIONS = words(`
   current_timestamp current_date current_time date time datetime julianday unixepoch abs sign round random typeof
 `);
@@ -81,11 +81,8 @@ function hasOnlyInlineOperations(session: SqlSession, statement: SqlWithOptions)
     if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
-      if (
-        length > PROGRAM_LENGTH_MAX || !isInlineOperation(opcode, TEXT.decode(engine.columnText(P4_COLUMN)))
-      ) {
-        return false;
-      }
+      const operand = TEXT.decode(engine.columnText(P4_COLUMN));
+      if (length > PROGRAM_LENGTH_MAX || !isInlineOperation(session, opcode, operand)) return false;
     }
     return true;
   });
@@ -100,10 +97,12 @@ function isRecursive(session: SqlSession, statement: SqlWithOptions): boolean {
 }
 
 /** @param operand the P4 operand as EXPLAIN prints it. For a function, this is the name and argument count. */
-function isInlineOperation(opcode: string, operand: string): boolean {
+function isInlineOperation(session: SqlSession, opcode: string, operand: string): boolean {
   if (INLINE_OPERATIONS.has(opcode)) return true;
   const functionName = operand.replace(/\(.*$/, "");
-  if (FUNCTION_OPERATIONS.has(opcode)) return INLINE_FUNCTIONS.has(functionName);
+  if (FUNCTION_OPERATIONS.has(opcode)) {
+    return INLINE_FUNCTIONS.has(functionName) || session.inlineFunctions.has(functionName);
+  }
   return AGGREGATE_OPERATIONS.has(opcode) && INLINE_AGGREGATES.has(functionName);
 }
 

@@ -58,7 +58,7 @@ export class IndexSearches {
   }
 
   functionNamed(name: string): AddedFunction | undefined {
-    const common = { isDeterministic: true, runsStatements: true };
+    const common = { isDeterministic: true, place: "executor", runsStatements: true } as const;
     if (name === FIND_KEYS) return { ...common, argumentCount: 3, run: (values) => this.#keys(values) };
     if (name === LIST_NEAREST) return { ...common, argumentCount: 4, run: (values) => this.#nearest(values) };
     if (name === CHECK_JSON) return { ...common, argumentCount: 4, run: (values) => this.#isJson(values) };

@@ -10,6 +10,7 @@ export const REPORT_NAME = "sqlite_log";
 /** Turns a vector index's message into the statement's error. */
 export const REPORT_REJECTION: AddedFunction = {
   isDeterministic: true,
+  place: "executor",
   argumentCount: 2,
   run([, message]) {
     if (typeof message === "string" && message.startsWith(PREFIX)) throw new VectorError(message);

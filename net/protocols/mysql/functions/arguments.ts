@@ -17,19 +17,26 @@ interface Written {
 /** Defines a function that returns NULL if any argument is NULL. */
 export function strict(
   count: Written["count"],
+  place: AddedFunction["place"],
   run: (values: readonly Given[], shouldStop: () => boolean) => SqlValue,
 ): AddedFunction {
   return lenient(
     count,
+    place,
     (values, shouldStop) => values.includes(null) ? null : run(values as readonly Given[], shouldStop),
   );
 }
 
 /** Defines a function that handles NULL arguments itself. */
-export function lenient(count: Written["count"], run: AddedFunction["run"]): AddedFunction {
+export function lenient(
+  count: Written["count"],
+  place: AddedFunction["place"],
+  run: AddedFunction["run"],
+): AddedFunction {
   const [least, most] = typeof count === "number" ? [count, count] : count;
   return {
     isDeterministic: true,
+    place,
     run: (values, shouldStop) => {
       if (values.length < least || values.length > most) throw new Error(wrongCount().encoded);
       try {

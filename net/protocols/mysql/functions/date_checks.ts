@@ -19,7 +19,7 @@ const shown = (values: readonly Given[]): string =>
   values.map((value) => `'${textOf(value).slice(0, 128)}'`).join(", ");
 
 export const DATE_CHECKS: Functions = {
-  valid_temporal: strict(2, ([value, validity]) => {
+  valid_temporal: strict(2, "inline", ([value, validity]) => {
     if (isValidAs(validity as Validity, value!)) return value!;
     throw new MysqlFailure(
       1292,
@@ -28,7 +28,7 @@ export const DATE_CHECKS: Functions = {
     );
   }),
   /** Receives the operands of arithmetic that returned NULL. That result is correct for a zero date. */
-  date_overflow: strict([1, 3], (operands) => {
+  date_overflow: strict([1, 3], "inline", (operands) => {
     if (operands.some((value) => /^\d{4}-(?:\d\d-)?00/.test(textOf(value)))) return null;
     throw new MysqlFailure(
       1441,
@@ -37,7 +37,7 @@ export const DATE_CHECKS: Functions = {
     );
   }),
   /** A result at the limit was clamped, unless it is one of the operands and the others are zero. */
-  time_in_range: strict([3, 5], ([result, code, ...operands]) => {
+  time_in_range: strict([3, 5], "inline", ([result, code, ...operands]) => {
     const nonzero = operands.map(textOf).filter((text) => /[1-9]/.test(text));
     if (!TIME_LIMIT.test(textOf(result)) || (nonzero.length === 1 && TIME_LIMIT.test(nonzero[0]!))) {
       return result!;

@@ -62,89 +62,110 @@ function dayText(day: number): string | undefined {
 }
 
 export const DATE_FUNCTIONS: Functions = {
-  leading_time: strict(1, ([value]) => leadingTime(value!)),
-  addtime: strict(2, ([start, length]) => timeAdded(start!, length!, 1)),
-  subtime: strict(2, ([start, length]) => timeAdded(start!, length!, -1)),
-  convert_tz: strict(3, ([value, from, to]) => inOtherZone(realDateTime(value), textOf(from), textOf(to))),
-  in_zone: strict(3, ([value, from, to]) => inZone(value!, textOf(from), textOf(to))),
-  date_add: strict(3, ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), 1)),
-  date_sub: strict(3, ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), -1)),
-  date_format: strict([2, 3], ([value, format]) => {
+  leading_time: strict(1, "executor", ([value]) => leadingTime(value!)),
+  addtime: strict(2, "executor", ([start, length]) => timeAdded(start!, length!, 1)),
+  subtime: strict(2, "executor", ([start, length]) => timeAdded(start!, length!, -1)),
+  convert_tz: strict(
+    3,
+    "executor",
+    ([value, from, to]) => inOtherZone(realDateTime(value), textOf(from), textOf(to)),
+  ),
+  in_zone: strict(3, "executor", ([value, from, to]) => inZone(value!, textOf(from), textOf(to))),
+  date_add: strict(
+    3,
+    "inline",
+    ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), 1),
+  ),
+  date_sub: strict(
+    3,
+    "inline",
+    ([value, amount, unit]) => movedText(value!, amount!, textOf(unit).toUpperCase(), -1),
+  ),
+  date_format: strict([2, 3], "executor", ([value, format]) => {
     const dateTime = dateTimeOf(value);
     return dateTime === undefined ? null : formatted(dateTime, textOf(format));
   }),
-  time_format: strict(2, ([value, format]) => timeFormatted(timeOf(value), textOf(format))),
-  str_to_date: strict(2, ([text, format]) => parsed(textOf(text), textOf(format))),
+  time_format: strict(2, "executor", ([value, format]) => timeFormatted(timeOf(value), textOf(format))),
+  str_to_date: strict(2, "executor", ([text, format]) => parsed(textOf(text), textOf(format))),
   /** STR_TO_DATE in a strict write. */
-  checked_str_to_date: strict(2, ([text, format]) => {
+  checked_str_to_date: strict(2, "executor", ([text, format]) => {
     const result = parsed(textOf(text), textOf(format), true);
     if (result !== null) return result;
     const shown = textOf(text).slice(0, 128);
     throw new MysqlFailure(1411, "HY000", `Incorrect datetime value: '${shown}' for function str_to_date`);
   }),
-  dayname: strict(1, ([value]) => {
+  dayname: strict(1, "executor", ([value]) => {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : DAYS[weekdayOf(dateTime)]!;
   }),
-  monthname: strict(1, ([value]) => MONTHS[(dateTimeOf(value)?.month ?? 0) - 1] ?? null),
-  week: strict([1, 2], ([value, mode = 0]) => {
+  monthname: strict(1, "executor", ([value]) => MONTHS[(dateTimeOf(value)?.month ?? 0) - 1] ?? null),
+  week: strict([1, 2], "executor", ([value, mode = 0]) => {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : weekOf(dateTime, wholeOf(mode)).week;
   }),
-  yearweek: strict([1, 2], ([value, mode = 0]) => {
+  yearweek: strict([1, 2], "executor", ([value, mode = 0]) => {
     const dateTime = realDateTime(value);
     if (dateTime === undefined) return null;
     const { year, week } = weekOf(dateTime, wholeOf(mode) | 2);
     return year * 100 + week;
   }),
-  timestampdiff: strict(3, ([unit, from, to]) => {
+  timestampdiff: strict(3, "executor", ([unit, from, to]) => {
     const [start, end] = [realDateTime(from), realDateTime(to)];
     return start === undefined || end === undefined
       ? null
       : difference(textOf(unit).toUpperCase(), start, end);
   }),
-  timediff: strict(2, ([a, b]) => timeDifference(a!, b!)),
-  unix_timestamp: strict(2, ([value, scale]) => unixTime(value!, Math.max(0, Math.min(wholeOf(scale), 6)))),
-  timestamp: strict([1, 2], ([value, length]) => {
+  timediff: strict(2, "executor", ([a, b]) => timeDifference(a!, b!)),
+  unix_timestamp: strict(
+    2,
+    "executor",
+    ([value, scale]) => unixTime(value!, Math.max(0, Math.min(wholeOf(scale), 6))),
+  ),
+  timestamp: strict([1, 2], "executor", ([value, length]) => {
     const dateTime = realDateTime(value);
     if (dateTime === undefined) return null;
     const whole = dateTimeText({ ...dateTime, hasTime: true })!;
     return length === undefined ? whole : timeAdded(whole, length, 1);
   }),
-  to_days: strict(1, ([value]) => {
+  to_days: strict(1, "executor", ([value]) => {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : dayNumber(dateTime) + DAYS_TO_1970;
   }),
-  to_seconds: strict(1, ([value]) => {
+  to_seconds: strict(1, "executor", ([value]) => {
     const dateTime = realDateTime(value);
     return dateTime === undefined ? null : secondsOf(dateTime) + DAYS_TO_1970 * DAY_SECONDS;
   }),
   from_days: strict(
     1,
+    "executor",
     ([days]) => (wholeOf(days) > 365 && dayText(wholeOf(days) - DAYS_TO_1970)) || "0000-00-00",
   ),
-  makedate: strict(2, ([year, day]) => {
+  makedate: strict(2, "executor", ([year, day]) => {
     if (wholeOf(day) < 1 || wholeOf(year) < 0) return null;
     return dayText(dayNumber({ year: fullYear(wholeOf(year)), month: 1, day: 1 }) + wholeOf(day) - 1) ?? null;
   }),
-  maketime: strict(3, ([hour, minute, second]) => {
+  maketime: strict(3, "executor", ([hour, minute, second]) => {
     const [minutes, seconds] = [wholeOf(minute), numberOf(second)];
     if (minutes < 0 || minutes > 59 || seconds < 0 || seconds >= 60) return null;
     const length = Math.round((Math.abs(wholeOf(hour)) * 3_600 + minutes * 60 + seconds) * MICROS);
     return lengthText(wholeOf(hour) < 0 ? -length : length);
   }),
-  sec_to_time: strict(1, ([seconds]) => lengthText(Math.round(numberOf(seconds) * MICROS))),
-  time_to_sec: strict(1, ([value]) => {
+  sec_to_time: strict(1, "executor", ([seconds]) => lengthText(Math.round(numberOf(seconds) * MICROS))),
+  time_to_sec: strict(1, "executor", ([value]) => {
     const time = timeOf(value);
     return time === undefined ? null : Math.trunc(time / MICROS) + 0;
   }),
-  microsecond: strict(1, ([value]) => {
+  microsecond: strict(1, "executor", ([value]) => {
     const time = timeOrMidnight(value!);
     return time === undefined ? null : Math.abs(time % MICROS);
   }),
-  period_add: strict(2, ([period, months]) => periodAt(monthsOf(wholeOf(period)) + wholeOf(months))),
-  period_diff: strict(2, ([a, b]) => monthsOf(wholeOf(a)) - monthsOf(wholeOf(b))),
-  extract: strict(2, ([unit, value]) => extracted(textOf(unit).toUpperCase(), value!)),
+  period_add: strict(
+    2,
+    "executor",
+    ([period, months]) => periodAt(monthsOf(wholeOf(period)) + wholeOf(months)),
+  ),
+  period_diff: strict(2, "executor", ([a, b]) => monthsOf(wholeOf(a)) - monthsOf(wholeOf(b))),
+  extract: strict(2, "executor", ([unit, value]) => extracted(textOf(unit).toUpperCase(), value!)),
 };
 
 /** Like `timeOf`, but also accepts a date. */

@@ -39,15 +39,17 @@ function score([counts, text, flags, ...columns]: readonly SqlValue[], shouldSto
 }
 
 export const FULL_TEXT_FUNCTIONS: Functions = {
-  match_score: lenient([4, Infinity], score),
+  match_score: lenient([4, Infinity], "executor", score),
   match_terms: lenient(
     [3, Infinity],
+    "executor",
     ([text, flags, ...columns], stop) =>
       JSON.stringify([ANY_ROW, ...searchOf(text, flags).termsIn(columns.map(textOf), checkOf(stop))]),
   ),
   /** Used until every node runs release 0.5. */
   match_against: strict(
     3,
+    "executor",
     ([column, text, isBoolean], stop) =>
       score(
         [null, text!, numberOf(isBoolean) | SearchFlag.unknownParser | SearchFlag.substrings, column!],

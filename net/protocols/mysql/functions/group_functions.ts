@@ -62,17 +62,17 @@ function runningVariance(missing: number, finish = (variance: number): number =>
 
 /** Functions that receive a whole group as a JSON array. Unlike `AGGREGATES`, they also work on windows. */
 export const GROUP_FUNCTIONS: Functions = {
-  group_variance: strict(2, ([all, isSample]) => variance(numbersIn(all!), wholeOf(isSample))),
-  group_deviation: strict(2, ([all, isSample]) => {
+  group_variance: strict(2, "executor", ([all, isSample]) => variance(numbersIn(all!), wholeOf(isSample))),
+  group_deviation: strict(2, "executor", ([all, isSample]) => {
     const square = variance(numbersIn(all!), wholeOf(isSample));
     return square === null ? null : Math.sqrt(square);
   }),
-  group_bits: strict(2, ([all, operator]) => {
+  group_bits: strict(2, "executor", ([all, operator]) => {
     const numbers = gathered(all!).filter((each) => each !== null).map(bitsOf);
     if (operator === "&") return unsigned(numbers.reduce((a, b) => a & b, BITS_MAX));
     return unsigned(numbers.reduce((a, b) => operator === "|" ? a | b : a ^ b, 0n));
   }),
-  group_texts: strict(2, ([all, between]) => {
+  group_texts: strict(2, "executor", ([all, between]) => {
     const texts = gathered(all!).filter((each) => each !== null);
     return texts.length === 0 ? null : texts.join(textOf(between));
   }),

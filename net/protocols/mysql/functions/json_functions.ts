@@ -45,7 +45,7 @@ function poller(shouldStop: () => boolean): Poll {
 
 /** Defines a function whose arguments are a document, followed by pairs of a path and a value. */
 function editing(edit: Edit): Functions[string] {
-  return lenient([1, Infinity], ([target = null, ...rest], shouldStop) => {
+  return lenient([1, Infinity], "executor", ([target = null, ...rest], shouldStop) => {
     if (target === null) return null;
     let document = parseJson(target);
     for (let at = 0; at < rest.length; at += 2) {
@@ -60,7 +60,7 @@ function editing(edit: Edit): Functions[string] {
 
 /** Defines a function of the value at an optional path. */
 function atPath(compute: (value: Json) => SqlValue): Functions[string] {
-  return strict([1, 2], ([target, path = "$"]) => {
+  return strict([1, 2], "executor", ([target, path = "$"]) => {
     const [found] = find(parseJson(target!), parseSinglePath(textOf(path)));
     return found === undefined ? null : compute(found.value);
   });
@@ -115,33 +115,34 @@ export const JSON_FUNCTIONS: Functions = {
       (old) => isArray(old) ? insertedItem(old, last, value) : old,
     );
   }),
-  json_contains: strict([2, 3], ([target, wanted, path = "$"], shouldStop) => {
+  json_contains: strict([2, 3], "executor", ([target, wanted, path = "$"], shouldStop) => {
     const [document, part] = [parseJson(target!), parseJson(wanted!)];
     const [found] = find(document, parseSinglePath(textOf(path)));
     return found === undefined ? null : flag(contains(found.value, part, poller(shouldStop)));
   }),
-  json_contains_path: strict([3, Infinity], ([target, mode, ...paths], shouldStop) => {
+  json_contains_path: strict([3, Infinity], "executor", ([target, mode, ...paths], shouldStop) => {
     const document = parseJson(target!);
     const has = (path: Given): boolean => extracted(document, [path], poller(shouldStop)) !== undefined;
     return flag(isOne(mode!) ? paths.some(has) : paths.every(has));
   }),
-  json_depth: strict(1, ([value]) => depthOf(parseJson(value!))),
+  json_depth: strict(1, "executor", ([value]) => depthOf(parseJson(value!))),
   json_extract: strict(
     [2, Infinity],
+    "executor",
     ([target, ...paths], shouldStop) => extracted(parseJson(target!), paths, poller(shouldStop)) ?? null,
   ),
   json_insert: editing(insert),
   json_keys: atPath((value) => isObject(value) ? printJson(keysOf(value)) : null),
-  json_length: strict([1, 2], ([target, path = "$"]) => {
+  json_length: strict([1, 2], "executor", ([target, path = "$"]) => {
     const steps = parsePath(textOf(path));
     const found = find(parseJson(target!), steps);
     return found.length === 0 ? null : isSingle(steps) ? sizeOf(found[0]!.value) : found.length;
   }),
-  json_member_name: lenient(1, ([name]) => {
+  json_member_name: lenient(1, "executor", ([name]) => {
     if (name !== null) return textOf(name);
     throw new MysqlFailure(3158, "22032", "JSON documents may not contain NULL member names.");
   }),
-  json_merge_patch: lenient([1, Infinity], (values) => {
+  json_merge_patch: lenient([1, Infinity], "executor", (values) => {
     // If a patch is not an object, it replaces the document, even if the document is NULL.
     const result = values.map((value) => value === null ? undefined : parseJson(value)).reduce((
       target,
@@ -153,23 +154,27 @@ export const JSON_FUNCTIONS: Functions = {
   }),
   json_merge_preserve: strict(
     [1, Infinity],
+    "executor",
     (values) => printJson(values.map((value) => parseJson(value)).reduce(merged)),
   ),
   /** The second argument is `isText` of `parseJson`. */
-  json_normalize: strict([1, 2], ([value, isText]) => normalizedJson(value!, isText === 1)),
+  json_normalize: strict([1, 2], "executor", ([value, isText]) => normalizedJson(value!, isText === 1)),
   json_overlaps: strict(
     2,
+    "executor",
     ([a, b], shouldStop) => flag(overlaps(parseJson(a!), parseJson(b!), poller(shouldStop))),
   ),
-  json_pretty: strict(1, ([value]) => printJson(parseJson(value!), "\n")),
+  json_pretty: strict(1, "executor", ([value]) => printJson(parseJson(value!), "\n")),
   json_remove: strict(
     [1, Infinity],
+    "executor",
     ([target, ...paths]) =>
       printJson(paths.map((path) => parseSinglePath(textOf(path))).reduce(removed, parseJson(target!))),
   ),
   json_replace: editing(replace),
   json_search: lenient(
     [3, Infinity],
+    "executor",
     ([target = null, mode = null, wanted, escape, ...paths], shouldStop) => {
       if (target === null || mode === null || wanted === null || paths.includes(null)) return null;
       const [document, matches] = [parseJson(target), likePattern(textOf(wanted), textOf(escape) || "\\")];
@@ -190,19 +195,27 @@ export const JSON_FUNCTIONS: Functions = {
     (find(document, steps).length > 0 ? replace : insert)(document, steps, value)
   ),
   /** The second argument is 1 if strings must stay strings. */
-  json_sort_key: strict([1, 2], ([value, keepsStrings]) => sortKeyOf(parseJson(value!), keepsStrings === 1)),
+  json_sort_key: strict(
+    [1, 2],
+    "executor",
+    ([value, keepsStrings]) => sortKeyOf(parseJson(value!), keepsStrings === 1),
+  ),
   /**
    * Returns the key for comparing a JSON value with a date or time. Values of other types sort before dates
    * and times.
    */
-  json_temporal_key: strict(1, ([value]) => PRINTED_TEMPORAL.test(textOf(value)) ? textOf(value) : ""),
+  json_temporal_key: strict(
+    1,
+    "executor",
+    ([value]) => PRINTED_TEMPORAL.test(textOf(value)) ? textOf(value) : "",
+  ),
   /** Returns a JSON string without its quotes. Any other JSON value is returned in its printed form. */
-  json_text: strict(1, ([given]) => {
+  json_text: strict(1, "executor", ([given]) => {
     const value = parseJson(given!);
     return typeof value === "string" ? value : printJson(value);
   }),
-  json_type: strict(1, ([value]) => typeOf(parseJson(value!))),
-  json_unquote: strict(1, ([value]) => {
+  json_type: strict(1, "executor", ([value]) => typeOf(parseJson(value!))),
+  json_unquote: strict(1, "executor", ([value]) => {
     const text = textOf(value);
     return /^".*"$/s.test(text) ? parseJson(text) as string : text;
   }),

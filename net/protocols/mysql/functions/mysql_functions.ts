@@ -46,7 +46,7 @@ export function sleptMs(): number {
 const SERVER_FUNCTIONS: Functions = {
   // SLEEP() ends early if the statement is canceled or times out.
   sleep: {
-    ...lenient(1, ([seconds], shouldStop) => {
+    ...lenient(1, "executor", ([seconds], shouldStop) => {
       const cell = new Int32Array(new SharedArrayBuffer(4));
       const endMs = performance.now() + numberOf(seconds) * 1_000;
       for (let leftMs = endMs - performance.now(); leftMs > 0; leftMs = endMs - performance.now()) {

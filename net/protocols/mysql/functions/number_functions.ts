@@ -41,39 +41,46 @@ const LOCALES: readonly (readonly [RegExp, thousands: string, point: string])[] 
 ];
 
 export const NUMBER_FUNCTIONS: Functions = {
-  bin: strict(1, ([value]) => converted(textOf(value), 10, 2)),
-  oct: strict(1, ([value]) => converted(textOf(value), 10, 8)),
-  bit_count: strict(1, ([value]) => {
+  bin: strict(1, "executor", ([value]) => converted(textOf(value), 10, 2)),
+  oct: strict(1, "executor", ([value]) => converted(textOf(value), 10, 8)),
+  bit_count: strict(1, "executor", ([value]) => {
     const count = (bits: number | bigint): number => bits.toString(2).replaceAll("0", "").length;
     return value instanceof Uint8Array
       ? value.reduce((sum, byte) => sum + count(byte), 0)
       : count(bitsOf(value!));
   }),
-  conv: strict(3, ([value, from, to]) => converted(textOf(value), wholeOf(from), wholeOf(to))),
-  cot: strict(1, ([value]) => finite("cot", 1 / Math.tan(numberOf(value)))),
-  exp: strict(1, ([value]) => finite("exp", Math.exp(numberOf(value)))),
-  log_argument: strict(2, ([value, isBase]) => {
+  conv: strict(3, "executor", ([value, from, to]) => converted(textOf(value), wholeOf(from), wholeOf(to))),
+  cot: strict(1, "executor", ([value]) => finite("cot", 1 / Math.tan(numberOf(value)))),
+  exp: strict(1, "executor", ([value]) => finite("exp", Math.exp(numberOf(value)))),
+  log_argument: strict(2, "executor", ([value, isBase]) => {
     const number = numberOf(value);
     if (number > 0 && !(isBase === 1 && number === 1)) return number;
     throw new MysqlFailure(3020, "2201E", `Invalid argument for logarithm: ${number}`);
   }),
-  pow: strict(2, ([base, exponent]) => finite("pow", numberOf(base) ** numberOf(exponent))),
+  pow: strict(2, "executor", ([base, exponent]) => finite("pow", numberOf(base) ** numberOf(exponent))),
   format: lenient(
     [2, 3],
+    "executor",
     ([value = null, places = null, locale]) =>
       value === null || places === null ? null : formatted(value, wholeOf(places), textOf(locale ?? "en_US")),
   ),
   round: strict(
     [1, 2],
+    "inline",
     ([value, places = 0]) => numberOfDigits(plainDigits(rounded(value!, places, "round"))),
   ),
-  truncate: strict(2, ([value, places]) => numberOfDigits(plainDigits(rounded(value!, places!, "truncate")))),
+  truncate: strict(
+    2,
+    "inline",
+    ([value, places]) => numberOfDigits(plainDigits(rounded(value!, places!, "truncate"))),
+  ),
   decimal_round: strict(
     4,
+    "inline",
     ([value, places, how, scale]) => digitsOf(rounded(value!, places!, how!), scaleOf(scale)),
   ),
   /** Rounds to an integer. If the integer does not fit in 64 bits, it is returned as a string. */
-  decimal_whole: strict(2, ([value, how]) => {
+  decimal_whole: strict(2, "inline", ([value, how]) => {
     const digits = digitsOf(rounded(value!, 0, how!), 0);
     return isInt64(BigInt(digits)) ? BigInt(digits) : digits;
   }),
@@ -81,7 +88,7 @@ export const NUMBER_FUNCTIONS: Functions = {
    * Clamps a number to the range of DECIMAL(precision, scale). In strict mode, an out-of-range number is an
    * error.
    */
-  decimal_clamp: strict(4, ([value, precision, scale, isStrict]) => {
+  decimal_clamp: strict(4, "inline", ([value, precision, scale, isStrict]) => {
     const [number, places] = [decimalOf(value!), scaleOf(scale)];
     const most = decimalOf(`1e${wholeOf(precision) - places}`).minus(`1e-${places}`);
     if (isStrict === 1 && number.abs().greaterThan(most)) {
@@ -95,25 +102,34 @@ export const NUMBER_FUNCTIONS: Functions = {
   }),
   double_round: strict(
     3,
+    "inline",
     ([value, places, how]) => roundedDouble(numberOf(value), wholeOf(places), how === "truncate"),
   ),
-  inet_aton: strict(1, ([text]) => {
+  inet_aton: strict(1, "executor", ([text]) => {
     const parts = textOf(text).split(".", 5);
     if (parts.length > 4 || parts.some((part) => !/^\d+$/.test(part) || Number(part) > 255)) return null;
     const last = Number(parts.pop());
     return parts.reduce((sum, part, at) => sum + Number(part) * 256 ** (3 - at), 0) + last;
   }),
-  inet_ntoa: strict(1, ([value]) => {
+  inet_ntoa: strict(1, "executor", ([value]) => {
     const number = numberOf(value);
     if (number < 0 || number > 0xffff_ffff) return null;
     return [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join(".");
   }),
-  inet6_aton: strict(1, ([text]) => addressBytes(textOf(text))),
-  inet6_ntoa: strict(1, ([bytes]) => addressText(Buffer.from(bytesOf(bytes!)))),
-  is_ipv4: strict(1, ([text]) => flag(IPV4.test(textOf(text)) && addressBytes(textOf(text)) !== null)),
-  is_ipv6: strict(1, ([text]) => flag(textOf(text).includes(":") && addressBytes(textOf(text)) !== null)),
+  inet6_aton: strict(1, "executor", ([text]) => addressBytes(textOf(text))),
+  inet6_ntoa: strict(1, "executor", ([bytes]) => addressText(Buffer.from(bytesOf(bytes!)))),
+  is_ipv4: strict(
+    1,
+    "executor",
+    ([text]) => flag(IPV4.test(textOf(text)) && addressBytes(textOf(text)) !== null),
+  ),
+  is_ipv6: strict(
+    1,
+    "executor",
+    ([text]) => flag(textOf(text).includes(":") && addressBytes(textOf(text)) !== null),
+  ),
   rand: {
-    ...lenient(2, ([row, seed]) => {
+    ...lenient(2, "executor", ([row, seed]) => {
       if (lastRandom.seed !== wholeOf(seed) || lastRandom.row !== wholeOf(row) - 1) {
         lastRandom = { ...seeded(wholeOf(seed)), row: -1 };
       }

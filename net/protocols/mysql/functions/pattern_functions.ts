@@ -52,34 +52,42 @@ export function withBackslashes(pattern: string, escape: string): string {
 }
 
 export const PATTERN_FUNCTIONS: Functions = {
-  glob_of: strict(2, ([pattern, escape]) => globOf(textOf(pattern), textOf(escape))),
+  glob_of: strict(2, "executor", ([pattern, escape]) => globOf(textOf(pattern), textOf(escape))),
   /** Returns a string with one character per byte. NUL is replaced, because GLOB would treat it as the end. */
-  byte_letters: strict(1, ([bytes]) => byteLetters(bytes!).replaceAll("\0", "\u0100")),
-  fold_case: strict(1, ([text]) => foldCase(textOf(text))),
-  regexp_like: strict([2, 3], ([text, pattern, type], stop) => {
+  byte_letters: strict(1, "executor", ([bytes]) => byteLetters(bytes!).replaceAll("\0", "\u0100")),
+  fold_case: strict(1, "executor", ([text]) => foldCase(textOf(text))),
+  regexp_like: strict([2, 3], "executor", ([text, pattern, type], stop) => {
     return flag(expression(pattern!, text!, type).find(textOf(text), 0, stop) !== undefined);
   }),
-  regexp_instr: strict([2, 6], ([text, pattern, position = 1, occurrence = 1, isEnd = 0, type], stop) => {
-    const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
-    if (match === undefined) return 0;
-    return lengthOf(textOf(text).slice(0, match[wholeOf(isEnd) === 0 ? 0 : 1])) + 1;
-  }),
-  regexp_substr: strict([2, 5], ([text, pattern, position = 1, occurrence = 1, type], stop) => {
+  regexp_instr: strict(
+    [2, 6],
+    "executor",
+    ([text, pattern, position = 1, occurrence = 1, isEnd = 0, type], stop) => {
+      const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
+      if (match === undefined) return 0;
+      return lengthOf(textOf(text).slice(0, match[wholeOf(isEnd) === 0 ? 0 : 1])) + 1;
+    },
+  ),
+  regexp_substr: strict([2, 5], "executor", ([text, pattern, position = 1, occurrence = 1, type], stop) => {
     const match = matchAt(text!, pattern!, wholeOf(position), wholeOf(occurrence), type, stop);
     return match === undefined ? null : textOf(text).slice(match[0], match[1]);
   }),
-  regexp_replace: strict([3, 6], ([text, pattern, by, position = 1, occurrence = 0, type], stop) => {
-    const whole = textOf(text);
-    let [written, last, count] = ["", 0, 0];
-    for (const match of matches(text!, pattern!, wholeOf(position), type, stop)) {
-      count += 1;
-      if (wholeOf(occurrence) !== 0 && count !== wholeOf(occurrence)) continue;
-      written += whole.slice(last, match[0]) + replacement(textOf(by), whole, match);
-      if (written.length > LIMITS.valueBytesMax) return null;
-      last = match[1]!;
-    }
-    return written + whole.slice(last);
-  }),
+  regexp_replace: strict(
+    [3, 6],
+    "executor",
+    ([text, pattern, by, position = 1, occurrence = 0, type], stop) => {
+      const whole = textOf(text);
+      let [written, last, count] = ["", 0, 0];
+      for (const match of matches(text!, pattern!, wholeOf(position), type, stop)) {
+        count += 1;
+        if (wholeOf(occurrence) !== 0 && count !== wholeOf(occurrence)) continue;
+        written += whole.slice(last, match[0]) + replacement(textOf(by), whole, match);
+        if (written.length > LIMITS.valueBytesMax) return null;
+        last = match[1]!;
+      }
+      return written + whole.slice(last);
+    },
+  ),
 };
 
 /**
@@ -88,6 +96,7 @@ export const PATTERN_FUNCTIONS: Functions = {
  */
 export const REGEXP_OPERATOR: AddedFunction = {
   isDeterministic: true,
+  place: "executor",
   run: ([pattern = null, text = null], stop) => {
     if (pattern === null || text === null) return null;
     return flag(expression(pattern, text, "c").find(textOf(text), 0, stop) !== undefined);

@@ -75,7 +75,7 @@ export function mysqlTypeOf(column: ColumnText): string | undefined {
 }
 
 export const SCHEMA_FUNCTIONS: Functions = {
-  ignores_case: strict(2, ([sql, name]) => {
+  ignores_case: strict(2, "executor", ([sql, name]) => {
     const column = columnOf(textOf(sql), textOf(name));
     return flag(
       column?.parts.some(({ kind, text }) => kind === "COLLATE" && /NOCASE/i.test(text)) === true,
@@ -85,7 +85,7 @@ export const SCHEMA_FUNCTIONS: Functions = {
    * Returns the column's original MySQL type if SQLite stores it under a different type name, and NULL
    * otherwise.
    */
-  type_name: strict(2, ([sql, name]) => {
+  type_name: strict(2, "executor", ([sql, name]) => {
     const column = columnOf(textOf(sql), textOf(name));
     return (column && mysqlTypeOf(column)) ?? null;
   }),
@@ -93,7 +93,7 @@ export const SCHEMA_FUNCTIONS: Functions = {
    * Returns the collations that SHOW CREATE TABLE must name to preserve each `TextOrder`, as a JSON object. The key is a
    * column name, or an empty string for the table.
    */
-  declared_orders: strict(1, ([sql]) => {
+  declared_orders: strict(1, "executor", ([sql]) => {
     const { columns, constraints } = tableOf(textOf(sql));
     const table = markedCollation((marker) => hasMarker(constraints, marker));
     const names = columns.filter((column) => isText(column) && mysqlTypeOf(column) !== "json").flatMap(
@@ -105,34 +105,43 @@ export const SCHEMA_FUNCTIONS: Functions = {
     if (orderIn(table)) names.push(["", COLLATION_NAMES[table]]);
     return JSON.stringify(Object.fromEntries(names));
   }),
-  table_comment: strict(1, ([sql]) => tableOf(textOf(sql)).comment ?? null),
-  column_comment: strict(2, ([sql, name]) => columnOf(textOf(sql), textOf(name))?.comment ?? null),
+  table_comment: strict(1, "executor", ([sql]) => tableOf(textOf(sql)).comment ?? null),
+  column_comment: strict(
+    2,
+    "executor",
+    ([sql, name]) => columnOf(textOf(sql), textOf(name))?.comment ?? null,
+  ),
   /** Returns the note of a CREATE INDEX statement as a JSON object. */
-  key_note: strict(1, ([sql]) => JSON.stringify(keyNoteOf(textOf(sql)) ?? {})),
-  generated_from: strict(2, ([sql, name]) => {
+  key_note: strict(1, "executor", ([sql]) => JSON.stringify(keyNoteOf(textOf(sql)) ?? {})),
+  generated_from: strict(2, "executor", ([sql, name]) => {
     const part = columnOf(textOf(sql), textOf(name))?.parts.find(({ kind }) => kind === "GENERATED");
     return part === undefined ? null : sourceOf(part);
   }),
   /** Returns the expression of a parenthesized default. */
-  default_from: strict(2, ([sql, name]) => {
+  default_from: strict(2, "executor", ([sql, name]) => {
     const part = columnOf(textOf(sql), textOf(name))?.parts.find(({ kind }) => kind === "DEFAULT");
     return part?.text.endsWith(")") ? sourceOf(part) : null;
   }),
-  view_query: strict(1, ([sql]) => noteOf(textOf(sql))?.source ?? inMysql(textAfter(textOf(sql), "AS"))),
+  view_query: strict(
+    1,
+    "executor",
+    ([sql]) => noteOf(textOf(sql))?.source ?? inMysql(textAfter(textOf(sql), "AS")),
+  ),
   /** Returns the recorded type and collation of a view's column as a JSON object. */
-  view_column: strict(2, ([sql, name]) => {
+  view_column: strict(2, "executor", ([sql, name]) => {
     const column = noteOf(textOf(sql))?.columns?.find((each) => isSame(each.name, textOf(name)));
     return column === undefined ? null : JSON.stringify(column);
   }),
   trigger_parts: strict(
     3,
+    "executor",
     ([sql, name, table]) => JSON.stringify(triggerOf(textOf(sql), textOf(name), textOf(table))),
   ),
   /**
    * Returns the prefix length or the expression of one key part. The first argument is a CREATE INDEX
    * statement, or a CREATE TABLE statement for the primary key.
    */
-  key_part: strict(2, ([given, at]) => {
+  key_part: strict(2, "executor", ([given, at]) => {
     const sql = textOf(given);
     const key = sql.startsWith("CREATE TABLE")
       ? tableOf(sql).constraints.find(({ kind }) => kind === "PRIMARY")?.text
@@ -143,9 +152,13 @@ export const SCHEMA_FUNCTIONS: Functions = {
     const inner = definitionTokens(bare).length === 1 && bare.startsWith("(") ? bare.slice(1, -1) : bare;
     return noteOf(inner)?.source ?? inMysql(inner);
   }),
-  reference_name: strict(3, ([sql, table, id]) => referenceName(textOf(sql), textOf(table), numberOf(id))),
+  reference_name: strict(
+    3,
+    "executor",
+    ([sql, table, id]) => referenceName(textOf(sql), textOf(table), numberOf(id)),
+  ),
   /** Returns the table's CHECK constraints as a JSON array of [name, condition] pairs. */
-  checks: strict(2, ([sql, table]) => {
+  checks: strict(2, "executor", ([sql, table]) => {
     const { columns, constraints } = withNames(textOf(table), tableOf(textOf(sql)));
     const checks = [...columns.flatMap(({ parts }) => parts), ...constraints]
       .filter(({ kind, name }) => kind === "CHECK" && name !== undefined && !isHidden(name));

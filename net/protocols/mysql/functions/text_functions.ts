@@ -44,7 +44,7 @@ function onStrings(
   subject = 0,
   define: typeof strict | typeof lenient = strict,
 ): AddedFunction {
-  return define(count, (values: readonly SqlValue[]) => {
+  return define(count, "executor", (values: readonly SqlValue[]) => {
     if (!(values[subject] instanceof Uint8Array) && (subject !== ANY || !values.some(isBlob))) {
       return run(values, false);
     }
@@ -69,9 +69,9 @@ export function byteLetters(value: NonNullable<SqlValue>): string {
 }
 
 export const TEXT_FUNCTIONS: Functions = {
-  ascii: strict(1, ([text]) => bytesOf(text!)[0] ?? 0),
-  char: lenient([1, Infinity], (codes) => textOf(bytesOfCodes(codes))),
-  char_bytes: lenient([1, Infinity], bytesOfCodes),
+  ascii: strict(1, "executor", ([text]) => bytesOf(text!)[0] ?? 0),
+  char: lenient([1, Infinity], "executor", (codes) => textOf(bytesOfCodes(codes))),
+  char_bytes: lenient([1, Infinity], "executor", bytesOfCodes),
   char_length: onStrings(1, ([text]) => lengthOf(textOf(text))),
   concat: onStrings([1, Infinity], (texts) => joined(texts, ""), ANY),
   concat_ws: onStrings(
@@ -82,9 +82,10 @@ export const TEXT_FUNCTIONS: Functions = {
     ANY,
     lenient,
   ),
-  crc32: strict(1, ([text]) => crc32(bytesOf(text!))),
+  crc32: strict(1, "executor", ([text]) => crc32(bytesOf(text!))),
   elt: lenient(
     [2, Infinity],
+    "executor",
     ([place, ...texts]) => place === null ? null : texts[wholeOf(place) - 1] ?? null,
   ),
   export_set: onStrings([3, 5], ([bits, on, off, between = ",", count = 64]) => {
@@ -99,7 +100,7 @@ export const TEXT_FUNCTIONS: Functions = {
     const at = items === "" || item!.includes(",") ? -1 : `,${items},`.indexOf(`,${item},`);
     return at < 0 ? 0 : items!.slice(0, at).replace(/[^,]+/g, "").length + 1;
   }, ANY),
-  from_base64: strict(1, ([text]) => {
+  from_base64: strict(1, "executor", ([text]) => {
     const clean = textOf(text).replace(/\s/g, "");
     const isValid = clean.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(clean);
     return isValid ? Buffer.from(clean, "base64") : null;
@@ -122,6 +123,7 @@ export const TEXT_FUNCTIONS: Functions = {
   // JavaScript lowercases İ to two characters, and has a special form for a final Σ.
   lower: strict(
     1,
+    "executor",
     ([text]) => isBlob(text!) ? text : textOf(text).replaceAll("İ", "i").replaceAll("Σ", "σ").toLowerCase(),
   ),
   lpad: onStrings(
@@ -138,8 +140,8 @@ export const TEXT_FUNCTIONS: Functions = {
     ANY,
     lenient,
   ),
-  md5: strict(1, ([text]) => createHash("md5").update(bytesOf(text!)).digest("hex")),
-  ord: strict(1, ([text]) => {
+  md5: strict(1, "executor", ([text]) => createHash("md5").update(bytesOf(text!)).digest("hex")),
+  ord: strict(1, "executor", ([text]) => {
     const first = isBlob(text!) ? text.subarray(0, 1) : bytesOf(sliced(textOf(text), 0, 1));
     return first.reduce((sum, byte) => sum * 256 + byte, 0);
   }),
@@ -175,13 +177,13 @@ export const TEXT_FUNCTIONS: Functions = {
     [2, 3],
     ([text, length, pad = " "]) => padded(textOf(text), wholeOf(length), textOf(pad), false),
   ),
-  sha1: strict(1, ([text]) => createHash("sha1").update(bytesOf(text!)).digest("hex")),
-  sha2: strict(2, ([text, bits]) => {
+  sha1: strict(1, "executor", ([text]) => createHash("sha1").update(bytesOf(text!)).digest("hex")),
+  sha2: strict(2, "executor", ([text, bits]) => {
     const name = SHA2[wholeOf(bits)];
     return name === undefined ? null : createHash(name).update(bytesOf(text!)).digest("hex");
   }),
-  soundex: strict(1, ([text]) => soundex(textOf(text))),
-  space: strict(1, ([count]) => repeated(" ", wholeOf(count))),
+  soundex: strict(1, "executor", ([text]) => soundex(textOf(text))),
+  space: strict(1, "executor", ([count]) => repeated(" ", wholeOf(count))),
   substring: onStrings([2, 3], ([given, start, length = Infinity]) => {
     const [text, position] = [textOf(given), wholeOf(start)];
     const from = position > 0 ? position - 1 : lengthOf(text) + position;
@@ -193,17 +195,18 @@ export const TEXT_FUNCTIONS: Functions = {
   ),
   to_base64: strict(
     1,
+    "executor",
     ([text]) =>
       Buffer.from(bytesOf(text!)).toString("base64").match(new RegExp(`.{1,${BASE64_LINE}}`, "g"))
         ?.join("\n") ?? "",
   ),
   trim: onStrings(3, ([side, part, text]) => trimmed(textOf(side), textOf(part), textOf(text)), 2),
-  unhex: strict(1, ([given]) => {
+  unhex: strict(1, "executor", ([given]) => {
     const text = textOf(given);
     return /[^\da-f]/i.test(text) ? null : Buffer.from(text.length % 2 === 0 ? text : `0${text}`, "hex");
   }),
-  upper: strict(1, ([text]) => isBlob(text!) ? text : upperCase(textOf(text))),
-  uuid_to_bin: strict([1, 2], ([text, swaps = 0]) => {
+  upper: strict(1, "executor", ([text]) => isBlob(text!) ? text : upperCase(textOf(text))),
+  uuid_to_bin: strict([1, 2], "executor", ([text, swaps = 0]) => {
     const digits = uuidDigits(textOf(text));
     if (digits === undefined) throw wrongString(textOf(text), "uuid_to_bin");
     return Buffer.from(
@@ -213,7 +216,7 @@ export const TEXT_FUNCTIONS: Functions = {
       "hex",
     );
   }),
-  bin_to_uuid: strict([1, 2], ([bytes, swaps = 0]) => {
+  bin_to_uuid: strict([1, 2], "executor", ([bytes, swaps = 0]) => {
     const hex = Buffer.from(bytesOf(bytes!)).toString("hex");
     if (hex.length !== 32) throw wrongString(`0x${hex}`, "bin_to_uuid");
     const digits = numberOf(swaps) === 0
@@ -221,7 +224,7 @@ export const TEXT_FUNCTIONS: Functions = {
       : hex.slice(8, 16) + hex.slice(4, 8) + hex.slice(0, 4) + hex.slice(16);
     return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   }),
-  is_uuid: strict(1, ([text]) => flag(uuidDigits(textOf(text)) !== undefined)),
+  is_uuid: strict(1, "executor", ([text]) => flag(uuidDigits(textOf(text)) !== undefined)),
 };
 
 function wrongString(text: string, name: string): MysqlFailure {

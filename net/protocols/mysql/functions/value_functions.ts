@@ -13,7 +13,7 @@ import {
   NUMERIC_PREFIX,
   unpaddedResult,
 } from "../values/decimals.ts";
-import type { MysqlType } from "../values/types.ts";
+import { isTemporal, type MysqlType, typeOfDeclared } from "../values/types.ts";
 import {
   bitsOf,
   bytesOf,
@@ -62,12 +62,19 @@ function scaleArgument(scale: SqlValue | undefined): number {
 
 /** Defines an exact operator. Its third argument is the scale of the result. */
 function exact(operate: (a: Decimal, b: Decimal) => Decimal): Functions[string] {
-  return strict(3, ([a, b, scale]) => digitsOf(operate(decimalOf(a!), decimalOf(b!)), scaleArgument(scale)));
+  return strict(
+    3,
+    "inline",
+    ([a, b, scale]) => digitsOf(operate(decimalOf(a!), decimalOf(b!)), scaleArgument(scale)),
+  );
 }
 
-/** Defines an exact operator that returns NULL for a zero divisor, and truncates its result. */
+/**
+ * Defines an exact operator that returns NULL for a zero divisor, and truncates its result. Its cost grows with the
+ * difference between the exponents, even if the operands are short.
+ */
 function dividing(operate: (a: Decimal, b: Decimal) => Decimal): Functions[string] {
-  return strict(3, ([a, b, scale]) => {
+  return strict(3, "executor", ([a, b, scale]) => {
     const divisor = decimalOf(b!);
     return divisor.isZero() ? null : digitsOf(operate(decimalOf(a!), divisor), scaleArgument(scale), true);
   });
@@ -98,38 +105,50 @@ function checkedInteger(value: Given, isUnsigned: boolean): SqlValue {
   );
 }
 
+interface Assigner {
+  readonly assign: Assign | undefined;
+  /** Whether it converts values from a time zone other than UTC. */
+  readonly usesZone: boolean;
+}
+
 /**
  * Caches each column's conversion function. The cache is cleared when the total length of its keys exceeds
  * the limit.
  */
-const assigners = new Map<string, Assign | undefined>();
+const assigners = new Map<string, Assigner>();
 const DESTINATIONS_LENGTH_MAX = 1024 * 1024;
 let destinationsLength = 0;
 
 /** @param text a `Destination` as JSON */
-function assignerFor(text: string): Assign | undefined {
+function assignerFor(text: string): Assigner {
   if (!assigners.has(text)) {
     if ((destinationsLength += text.length) > DESTINATIONS_LENGTH_MAX) {
       assigners.clear();
       destinationsLength = text.length;
     }
-    assigners.set(text, assignerOf(JSON.parse(text) as Destination));
+    const to = JSON.parse(text) as Destination;
+    const usesZone = to.zone !== undefined && isTemporal(typeOfDeclared(to.declared, "sensitive"));
+    assigners.set(text, { assign: assignerOf(to), usesZone });
   }
-  return assigners.get(text);
+  return assigners.get(text)!;
 }
 
 export const VALUE_FUNCTIONS: Functions = {
   /** Converts a value for a column. The last argument is the number of the first row, for error messages. */
   assign: {
-    ...lenient(5, ([rowsBefore, destination, value = null, from, firstRow]) => {
+    ...lenient(5, "inline", ([rowsBefore, destination, value = null, from, firstRow]) => {
       const row = Number(firstRow) + Number(rowsBefore);
-      return assignerFor(textOf(destination))?.(value, typeOfArgument(from), row) ?? value;
+      return assignerFor(textOf(destination)).assign?.(value, typeOfArgument(from), row) ?? value;
     }),
     countsRows: true,
+    // Loading a time zone is slow, and a time that becomes a datetime gets the current date.
+    needsExecutor: ([, destination, , from]) =>
+      assignerFor(textOf(destination)).usesZone || typeOfArgument(from).kind === "time",
   },
   /** With `check` 1, a string must be a number. With 2, it must start with one. */
   convert: lenient(
     [3, 4],
+    "inline",
     ([value = null, from, to, check]) =>
       convertValue(
         value,
@@ -143,35 +162,41 @@ export const VALUE_FUNCTIONS: Functions = {
   decimal_multiply: exact((a, b) => a.times(b)),
   decimal_divide: dividing((a, b) => a.dividedBy(b)),
   decimal_remainder: dividing((a, b) => a.modulo(b)),
-  decimal_compare: strict(2, ([a, b]) => decimalOf(a!).comparedTo(decimalOf(b!))),
+  decimal_compare: strict(2, "inline", ([a, b]) => decimalOf(a!).comparedTo(decimalOf(b!))),
   decimal_unpadded: strict(
     4,
+    "executor",
     ([a, sign, b, increment]) => unpaddedResult(textOf(a), textOf(sign), textOf(b), scaleArgument(increment)),
   ),
-  decimal_negate: strict(1, ([value]) => numberOf(value) > 0 ? `-${value}` : textOf(value).replace("-", "")),
+  decimal_negate: strict(
+    1,
+    "inline",
+    ([value]) => numberOf(value) > 0 ? `-${value}` : textOf(value).replace("-", ""),
+  ),
   /** Returns the largest number as it is written, or the smallest if the first argument is -1. */
   decimal_extreme: strict(
     [2, Infinity],
+    "executor",
     ([sign, ...values]) =>
       values.reduce((a, b) => decimalOf(b).lessThan(decimalOf(a)) === (sign === -1) ? b : a),
   ),
   /** Adds up a comma-separated list of numbers. */
-  decimal_sum: strict(2, ([list, scale]) => {
+  decimal_sum: strict(2, "executor", ([list, scale]) => {
     const sum = textOf(list).split(",").reduce((total, each) => total.plus(decimalOf(each)), decimalOf(0));
     return digitsOf(sum, scaleArgument(scale));
   }),
   /** For invalid UTF-8, returns null in strict mode, and otherwise the valid prefix. */
-  valid_text: strict(2, ([value, isStrict]) => {
+  valid_text: strict(2, "inline", ([value, isStrict]) => {
     if (!(value instanceof Uint8Array) || isUtf8(value)) return textOf(value);
     return isStrict === 1 ? null : validPrefix(value);
   }),
   /** Returns the divisor. Dividing NULL by zero is not an error. */
-  divisor: strict(2, ([, divisor]) => {
+  divisor: strict(2, "inline", ([, divisor]) => {
     if (numberOf(divisor) === 0) throw new MysqlFailure(1365, "22012", "Division by 0");
     return divisor!;
   }),
   /** Applies `group_concat_max_len`. The last argument makes a longer result an error. */
-  group_prefix: strict(3, ([value, length, isStrict]) => {
+  group_prefix: strict(3, "executor", ([value, length, isStrict]) => {
     const bytes = bytesOf(value!);
     if (bytes.length <= wholeOf(length)) return value!;
     if (isStrict === 1) {
@@ -181,7 +206,7 @@ export const VALUE_FUNCTIONS: Functions = {
     // A streaming decoder omits an incomplete last character.
     return value instanceof Uint8Array ? prefix : new TextDecoder().decode(prefix, { stream: true });
   }),
-  reject_duplicate: strict(3, ([value, key, isError]) => {
+  reject_duplicate: strict(3, "inline", ([value, key, isError]) => {
     const message = `Duplicate entry '${textOf(value).slice(0, 64)}' for key '${textOf(key)}'`;
     if (isError === 1) throw new MysqlFailure(1062, "23000", message);
     throw new MysqlFailure(
@@ -191,23 +216,37 @@ export const VALUE_FUNCTIONS: Functions = {
         "which this statement cannot resolve; use the same spelling",
     );
   }),
-  next_spellings: strict(2, ([text, done]) => JSON.stringify(nextSpellings(textOf(text), wholeOf(done)))),
-  range_start: strict(2, ([low, high]) => rangeStart(textOf(low), textOf(high))),
-  misplaced_code: strict(3, ([low, high, at]) => misplacedCode(textOf(low), textOf(high), wholeOf(at))),
-  before_letter: strict(3, ([low, high, count]) => beforeLetter(textOf(low), textOf(high), wholeOf(count))),
+  next_spellings: strict(
+    2,
+    "executor",
+    ([text, done]) => JSON.stringify(nextSpellings(textOf(text), wholeOf(done))),
+  ),
+  range_start: strict(2, "executor", ([low, high]) => rangeStart(textOf(low), textOf(high))),
+  misplaced_code: strict(
+    3,
+    "executor",
+    ([low, high, at]) => misplacedCode(textOf(low), textOf(high), wholeOf(at)),
+  ),
+  before_letter: strict(
+    3,
+    "executor",
+    ([low, high, count]) => beforeLetter(textOf(low), textOf(high), wholeOf(count)),
+  ),
   misplaced_general_code: strict(
     3,
+    "executor",
     ([low, high, at]) => misplacedGeneralCode(textOf(low), textOf(high), wholeOf(at)),
   ),
   misplaced_ranges: lenient(
     4,
+    "executor",
     ([order, above, next, below]) =>
       misplacedRanges(order === "unicode" ? order : "general", above, next, below),
   ),
-  reject_null: strict(1, ([column]) => {
+  reject_null: strict(1, "inline", ([column]) => {
     throw nullRejected(textOf(column));
   }),
-  reject_orphan: strict(2, ([parent]) => {
+  reject_orphan: strict(2, "inline", ([parent]) => {
     throw new MysqlFailure(
       1452,
       "23000",
@@ -216,14 +255,14 @@ export const VALUE_FUNCTIONS: Functions = {
       })`,
     );
   }),
-  reject_cascade: strict(2, ([table]) => {
+  reject_cascade: strict(2, "inline", ([table]) => {
     throw unsupported(
       `ON DELETE CASCADE within ${
         textOf(table)
       }, which has a delete trigger (delete the referencing rows first),`,
     );
   }),
-  reject_key_change: strict(2, ([table]) => {
+  reject_key_change: strict(2, "inline", ([table]) => {
     throw new MysqlFailure(
       1451,
       "23000",
@@ -231,7 +270,7 @@ export const VALUE_FUNCTIONS: Functions = {
         `(ON UPDATE cannot cascade within table ${textOf(table)}; clear the references to the row first)`,
     );
   }),
-  reject_parent: strict(2, ([child]) => {
+  reject_parent: strict(2, "inline", ([child]) => {
     throw new MysqlFailure(
       1451,
       "23000",
@@ -240,16 +279,16 @@ export const VALUE_FUNCTIONS: Functions = {
     );
   }),
   /** Fails like a foreign key's RESTRICT action. See `isRestricted`. */
-  restrict: strict(2, () => {
+  restrict: strict(2, "inline", () => {
     throw new Error("FOREIGN KEY constraint failed");
   }),
-  too_many_rows: strict(1, () => {
+  too_many_rows: strict(1, "inline", () => {
     throw new MysqlFailure(1242, "21000", "Subquery returns more than 1 row");
   }),
-  integer: strict(2, ([value, isUnsigned]) => checkedInteger(value!, isUnsigned === flag(true))),
-  unsigned: strict(1, ([value]) => unsignedValue(bitsOf(value!))),
-  signed: strict(1, ([value]) => BigInt.asIntN(64, bitsOf(value!))),
-  bits_xor: strict(2, ([a, b]) => BigInt.asIntN(64, bitsOf(a!) ^ bitsOf(b!))),
-  shift_left: strict(2, ([value, count]) => shifted(value!, count!, (bits, by) => bits << by)),
-  shift_right: strict(2, ([value, count]) => shifted(value!, count!, (bits, by) => bits >> by)),
+  integer: strict(2, "inline", ([value, isUnsigned]) => checkedInteger(value!, isUnsigned === flag(true))),
+  unsigned: strict(1, "inline", ([value]) => unsignedValue(bitsOf(value!))),
+  signed: strict(1, "inline", ([value]) => BigInt.asIntN(64, bitsOf(value!))),
+  bits_xor: strict(2, "inline", ([a, b]) => BigInt.asIntN(64, bitsOf(a!) ^ bitsOf(b!))),
+  shift_left: strict(2, "inline", ([value, count]) => shifted(value!, count!, (bits, by) => bits << by)),
+  shift_right: strict(2, "inline", ([value, count]) => shifted(value!, count!, (bits, by) => bits >> by)),
 };

@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, partialDeepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { deployment } from "../../tests/support/module_text.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { NodeError } from "../base/errors.ts";
@@ -69,6 +69,31 @@ class Cluster extends NodeCluster {
     await this.finish(run(transaction, sql));
     transaction.commit(TIMEOUT_MS).catch(() => {});
     await this.advance(50);
+  }
+
+  /** Queues an update behind a transaction that then commits `sql`. Returns once the update has its count. */
+  async updateAfter(id: NodeId, sql: string): Promise<Transaction> {
+    const holder = await this.begin(1);
+    await this.finish(run(holder, sql));
+    const transaction = await this.begin(id, { access: "deferred" });
+    const update = run(transaction, "UPDATE t SET name = name");
+    await this.advance(10);
+    holder.commit(TIMEOUT_MS).catch(() => {});
+    await this.finish(update);
+    return transaction;
+  }
+
+  /** Runs a transaction whose query waits for a confirmation. */
+  async writeThenQuery(): Promise<void> {
+    const transaction = await this.begin(1);
+    await this.finish(run(transaction, "UPDATE t SET name = name"));
+    await this.finish(run(transaction, NAMES));
+    await this.finish(transaction.rollback(TIMEOUT_MS));
+  }
+
+  /** Lets node 1's entries commit, but none of its read rounds succeed. */
+  stallRounds(): void {
+    this.#drop(({ kind }) => kind !== "append");
   }
 
   async isWaiting(response: Promise<unknown>): Promise<boolean> {
@@ -181,6 +206,42 @@ for (const id of CLIENT_NODES) {
       await cluster.assertNames("old", "new");
     }));
 
+  Deno.test(`a query ${at} needs no read round if the tip was proposed while its transaction waited`, () =>
+    Cluster.with(async (cluster) => {
+      cluster.stallRounds();
+      const transaction = await cluster.updateAfter(id, insert("tip"));
+      const query = run(transaction, NAMES);
+      ok(!await cluster.isWaiting(query));
+      partialDeepStrictEqual(await query, { rows: [["old"], ["tip"]] });
+      await cluster.finish(transaction.rollback(TIMEOUT_MS));
+      cluster.heal();
+    }));
+
+  for (const [tip, sql] of [["is lost", insert("lost")], ["is older", "UPDATE t SET name = name"]] as const) {
+    Deno.test(`a queued transaction ${at} returns no rows if its leader is deposed and the tip ${tip} (promise 2)`, () =>
+      Cluster.with(async (cluster) => {
+        cluster.silenceLeader();
+        const transaction = await cluster.updateAfter(id, sql);
+        const query = run(transaction, NAMES);
+        ok(await cluster.isWaiting(query));
+        await cluster.replaceLeader();
+        await rejects(cluster.finish(query), isDefinite);
+        await cluster.assertNames("old", "new");
+      }));
+  }
+
+  Deno.test(`an early read round ${at} confirms nothing if its leader is deposed (promise 2)`, () =>
+    Cluster.with(async (cluster) => {
+      await cluster.writeThenQuery();
+      cluster.silenceLeader();
+      const transaction = await cluster.begin(id);
+      await cluster.early(transaction, "UPDATE t SET name = name");
+      const query = run(transaction, NAMES);
+      ok(await cluster.isWaiting(query));
+      await cluster.replaceLeader();
+      await rejects(cluster.finish(query), isDefinite);
+    }));
+
   Deno.test(`ROLLBACK ${at} succeeds after a leader change if the results were confirmed before it`, () =>
     Cluster.with(async (cluster) => {
       const transaction = await cluster.begin(id);
@@ -190,6 +251,32 @@ for (const id of CLIENT_NODES) {
       await cluster.finish(transaction.rollback(TIMEOUT_MS));
     }));
 }
+
+Deno.test("the first query after BEGIN IMMEDIATE needs its own read round, even after a wait (promise 2)", () =>
+  Cluster.with(async (cluster) => {
+    const holder = await cluster.begin(1);
+    await cluster.finish(run(holder, insert("tip")));
+    const queued = cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: TIMEOUT_MS });
+    await cluster.finish(holder.commit(TIMEOUT_MS));
+    const transaction = await cluster.finish(queued);
+    cluster.silenceLeader();
+    const query = run(transaction, NAMES);
+    ok(await cluster.isWaiting(query));
+    await cluster.replaceLeader();
+    await rejects(cluster.finish(query), isDefinite);
+  }));
+
+Deno.test("a read round starts after the first write only if the previous transaction needed one", () =>
+  Cluster.with(async (cluster) => {
+    await cluster.writeThenQuery();
+    for (const isProvisional of [false, true]) {
+      const transaction = await cluster.begin(1);
+      await cluster.finish(run(transaction, "UPDATE t SET name = name"));
+      await cluster.advance(4, 1);
+      strictEqual(transaction.isProvisional, isProvisional);
+      await cluster.finish(transaction.rollback(TIMEOUT_MS));
+    }
+  }));
 
 Deno.test("a deposed leader's provisional result stays unconfirmed after it is reelected (promise 5)", () =>
   Cluster.with(async (cluster) => {

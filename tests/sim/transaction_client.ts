@@ -203,15 +203,22 @@ export async function readThenWrite(
 }
 
 /**
- * Runs a transaction that only writes, so its results may be provisional. A row count reveals the length of
- * the list. The transaction then appends an item, commits without changing a page, or rolls back. If that
+ * Runs a transaction that writes first, so its results may be provisional. A row count reveals the length of
+ * the list. The transaction then appends an item, commits without changing a page, queries, or rolls back. If that
  * succeeds, `check_list.ts` later verifies the length.
+ * @param isDeposed whether the machine is a deposed leader. An append would leave its tip uncommitted, and all later
+ * transactions would wait for that tip instead of revealing a missing read round.
  * @throws NodeError, Lost
  */
-export async function writeFirst(site: TransactionSite, machine: Machine, database: string): Promise<void> {
+export async function writeFirst(
+  site: TransactionSite,
+  machine: Machine,
+  database: string,
+  isDeposed: boolean,
+): Promise<void> {
   const { history, random, pause } = site;
   const askedAt = history.tick();
-  const { ask, commit, run, transaction } = await begin(
+  const { ask, commit, run, rowsOf, transaction } = await begin(
     site,
     machine,
     database,
@@ -223,14 +230,20 @@ export async function writeFirst(site: TransactionSite, machine: Machine, databa
     const { changes: length = 0 } = await run("UPDATE list SET item = item");
     wasProvisional = transaction.isProvisional === true;
     if (random.chance(0.3)) await pause(random.integer(0, 300));
-    const end = random.pick(["append", "append", "commit", "rollback"]);
+    const end = random.pick(["commit", "query", "rollback", ...isDeposed ? [] : ["append", "append"]]);
     if (end === "append") {
       const write = history.ask({ database, kind: "append", key: "", value: appended = history.nextValue() });
       history.answer(write, "no");
       await run(`INSERT INTO list (item) VALUES (${appended})`);
       await commit(TIMEOUT_MS, (fate, index) => history.answer(write, fate, index));
     } else if (end === "commit") await ask((open) => open.commit(TIMEOUT_MS));
-    else {
+    else if (end === "query") {
+      // Rows confirm the earlier results, so the rollback need not.
+      lastItem = (await rowsOf("SELECT item FROM list ORDER BY id DESC LIMIT 1"))[0]?.[0] as
+        | number
+        | undefined;
+      await ask((open) => open.rollback());
+    } else {
       // The new row's ID reveals the last item.
       const copy = await run("INSERT INTO list (id) SELECT -item FROM list ORDER BY id DESC LIMIT 1");
       if (length > 0) lastItem = -copy.last_insert_rowid!;

@@ -264,8 +264,8 @@ export class Workload {
       case "read_then_write":
         return await readThenWrite(this.#site, this.#holder(machine), machine, database);
       case "write_first": {
-        const isLeader = this.#cluster.leaders.includes(machine);
-        return await writeFirst(this.#site, isLeader ? machine : this.#holder(machine), database);
+        const rank = this.#cluster.leaders.indexOf(machine);
+        return await writeFirst(this.#site, rank >= 0 ? machine : this.#holder(machine), database, rank > 0);
       }
       case "short_transaction":
         return await runShortTransaction(this.#site, this.#holder(machine), SHORT_DATABASE).finally(() =>

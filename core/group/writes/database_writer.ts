@@ -95,6 +95,7 @@ export class DatabaseWriters implements Iterable<DatabaseWriter> {
 export class DatabaseWriter implements HeldWriter {
   readonly database: Database;
   readonly deps: WriterDeps;
+  neededConfirmation = false;
   readonly #queue: WaitingWrites;
   #lockHolder: WriteLockHolder | undefined;
   /** When the write lock last changed hands. */

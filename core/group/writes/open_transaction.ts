@@ -81,6 +81,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   /** The error for all further calls, set once the transaction is rolling back or has ended. */
   #end: NodeError | undefined;
   #start: StartingState | undefined;
+  /** Whether the previous transaction needed a confirmation, so that this one probably will. */
+  readonly #expectsConfirmation: boolean;
   /** Whether a statement has returned its result without waiting for the starting state. */
   #hasReturnedEarly = false;
   /** The timeout of the first such statement, until `#confirmInBackground` uses it. */
@@ -96,6 +98,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     this.#writer = writer;
     this.#beganMs = writer.deps.clock.nowMs();
     this.#sinceMs = this.#beganMs;
+    this.#expectsConfirmation = writer.neededConfirmation;
+    writer.neededConfirmation = false;
   }
 
   get isOpen(): boolean {
@@ -146,15 +150,25 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     return andThen(this.#stoppedBy(signal, running), (outcome) => {
       if (outcome.ok) rowids?.noteResult(statement, outcome.value.outcome);
       const isEarly = this.#pending.isPipelined === true && mayBeProvisional(statement, outcome);
-      if (isEarly) {
-        this.#hasReturnedEarly = true;
-        this.#confirmTimeoutMs ??= timeoutMs;
-      }
+      if (isEarly) this.#onProvisional(timeoutMs);
+      else this.#writer.neededConfirmation = true;
       return andThen(isEarly || this.#start?.isConfirmed ? undefined : this.#seen(this.#deadlineMs), () => {
         const value = valueOf(outcome);
         if (isOnProbation) quarantine.exonerate(work);
         return value;
       });
+    });
+  }
+
+  #onProvisional(timeoutMs: Milliseconds): void {
+    const isFirst = !this.#hasReturnedEarly;
+    this.#hasReturnedEarly = true;
+    this.#confirmTimeoutMs ??= timeoutMs;
+    if (!isFirst || !this.#expectsConfirmation) return;
+    // The response leaves first, so that the read round overlaps the client's round trip.
+    const { clock, endOfTurn } = this.#writer.deps;
+    endOfTurn(() => {
+      if (this.isOpen) this.#confirmInBackground(clock.nowMs());
     });
   }
 
@@ -350,7 +364,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #onBegun(outcome?: Outcome<EncodedFields>): void {
     try {
       if (outcome !== undefined) valueOf(outcome);
-      this.#start = new StartingState(this.#writer.deps);
+      this.#start = new StartingState(this.#writer.deps, this.#pending.requestIndex);
     } catch (error) {
       const failure = toNodeError(error);
       this.#pending.reject(failure);

@@ -1,5 +1,5 @@
 import { NodeError } from "../../base/errors.ts";
-import type { Milliseconds } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/monitoring/active_statement.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import type { Transaction, TransactionOptions, WriteRequest } from "../../service/sql.ts";
@@ -50,6 +50,11 @@ export interface PendingTransaction extends
   /** If this reservation still holds the lock, the transaction takes the lock over without waiting. */
   readonly replaces?: WriteLockHolder | undefined;
   readonly lockReason?: LockReason | undefined;
+  /**
+   * The log's last index when a statement requested the lock. `BEGIN IMMEDIATE` has none, because its first query
+   * must also see the writes that are acknowledged after that request.
+   */
+  readonly requestIndex?: LogIndex | undefined;
 }
 
 /** A reservation that is waiting for the write lock. */

@@ -7,19 +7,25 @@ import type { WriterDeps } from "./write_lock_holder.ts";
 
 /**
  * The tip of the log when a transaction took the write lock. The state is confirmed once that entry is
- * committed and a quorum has confirmed this node's leadership. Until then, the transaction may be working on
- * data that is stale or will never commit.
+ * committed and is known to follow every write that was acknowledged before the transaction's request. Until then,
+ * the transaction may be working on data that is stale or will never commit.
  */
 export class StartingState {
   readonly tip: EntryAt;
   readonly #deps: Pick<WriterDeps, "log" | "clock">;
+  /** Whether the tip was proposed after the request, so that its commit replaces the read round. */
+  readonly #followsRequest: boolean;
   #attempt: { readonly deadlineMs: Milliseconds; readonly index: Promise<LogIndex> } | undefined;
   #isConfirmed = false;
 
-  /** @throws NodeError `not_leader` */
-  constructor(deps: Pick<WriterDeps, "log" | "clock">) {
+  /**
+   * @param requestIndex see `PendingTransaction`
+   * @throws NodeError `not_leader`
+   */
+  constructor(deps: Pick<WriterDeps, "log" | "clock">, requestIndex: LogIndex | undefined) {
     this.#deps = deps;
     this.tip = deps.log.tip();
+    this.#followsRequest = requestIndex !== undefined && this.tip.index > requestIndex;
   }
 
   get isConfirmed(): boolean {
@@ -38,11 +44,14 @@ export class StartingState {
   }
 
   async #confirm(deadlineMs: Milliseconds): Promise<LogIndex> {
+    const { log } = this.#deps;
     try {
       // A read round in a later term proves nothing. Another leader may have changed the database before the
       // transaction began.
-      if (this.#deps.log.tip().term !== this.tip.term) throw stoppedLeading();
-      const index = await this.#deps.log.confirmed(this.tip, deadlineMs);
+      if (log.tip().term !== this.tip.term) throw stoppedLeading();
+      const index = this.#followsRequest
+        ? await log.committed(this.tip, deadlineMs)
+        : await log.confirmed(this.tip, deadlineMs);
       this.#isConfirmed = true;
       return index;
     } catch (error) {

@@ -83,6 +83,8 @@ export interface PartOptions {
 export interface HeldWriter {
   readonly database: Database;
   readonly deps: WriterDeps;
+  /** Whether a statement of the latest transaction had a result that was not provisional. */
+  neededConfirmation: boolean;
   /** Whether the lock holder's work has not reached an executor yet. */
   readonly waitsForExecutor: boolean;
   /** Rejects the queued writes that have this idempotency key. */

@@ -357,7 +357,8 @@ export class WritePath {
       const claiming = this.catalog.fence.claimForWrite(name, deadlineMs);
       if (claiming !== undefined) await claiming;
       const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
-      const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn, ...upgrade });
+      const requestIndex = isNew ? undefined : this.#deps.driver.raft.lastIndex;
+      const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn, ...upgrade, requestIndex });
       const transaction = await this.#turn(database, deadlineMs, pendingOf, signal, isNew);
       return this.catalog.isUnused(database) ? this.#asFirstWrite(transaction, database) : transaction;
     }

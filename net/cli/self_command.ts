@@ -14,11 +14,17 @@ export const PERMISSIONS = [
   `--allow-sys=${Object.keys(SYSTEM_PERMISSIONS).join(",")}`,
 ];
 
-/**
- * Lets V8's young generation grow to 16 MiB under load. In a smaller one, pending requests survive into the old
- * generation, and a larger one only takes more memory. The tasks in `deno.json` and the executable use the same flag.
- */
-export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8";
+const V8_OPTIONS = [
+  // The young generation may grow to 16 MiB under load. In a smaller one, pending requests survive into the old
+  // generation, and a larger one only takes more memory.
+  "--max-semi-space-size=8",
+  // Most of a request's functions run only once per request, so V8 would by default take seconds to optimize them.
+  "--invocation-count-for-maglev=100",
+  "--minimum-invocations-after-ic-update=100",
+];
+
+/** The tasks in `deno.json` and the executable use the same flag. */
+export const V8_FLAGS = `--v8-flags=${V8_OPTIONS.join(",")}`;
 
 /**
  * Allows `Deno.listen({ reusePort: true })`, with which a node and its serving processes share the HTTP port.

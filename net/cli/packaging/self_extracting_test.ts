@@ -118,7 +118,7 @@ Deno.test("stub.sh starts the runtime with the program, the arguments and its ow
         "-RWNE",
         "--allow-run",
         "--allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo",
-        "--v8-flags=--max-semi-space-size=8",
+        "--v8-flags=--max-semi-space-size=8,--invocation-count-for-maglev=100,--minimum-invocations-after-ic-update=100",
         "--unstable-net",
         "--no-prompt",
         "--no-config",

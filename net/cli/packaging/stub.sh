@@ -117,7 +117,7 @@ start() {
     WALRAFT_CALLER_ENVIRONMENT=$(cat /proc/$$/environ | gzip | base64) || fail "Cannot save the environment for the command"
     export WALRAFT_CALLER_ENVIRONMENT
   fi
-  exec $block "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm $ffi "$home/$program" "$@"
+  exec $block "$home/deno" run -RWNE --allow-run --allow-sys=setPriority,statfs,networkInterfaces,systemMemoryInfo --v8-flags=--max-semi-space-size=8,--invocation-count-for-maglev=100,--minimum-invocations-after-ic-update=100 --unstable-net --no-prompt --no-config --no-lock --no-remote --no-npm $ffi "$home/$program" "$@"
 }
 
 verified=

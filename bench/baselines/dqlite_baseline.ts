@@ -12,6 +12,7 @@ import { SLOT_WIDTH } from "../../net/cli/bench/request_template.ts";
 import { ServerProcesses } from "./server_processes.ts";
 import { cpuMs } from "../support/usage.ts";
 import { inTurns } from "../support/versions.ts";
+import { warmUp } from "../support/warm_up.ts";
 import type { WireSystem } from "./wire_systems.ts";
 import {
   fillIndexed,
@@ -26,8 +27,8 @@ import {
 export interface DqliteOptions {
   readonly seconds: number;
   readonly warmupMs: number;
-  /** How long each workload runs at the highest connection count before it is measured. */
-  readonly settleMs: number;
+  /** The limit of each workload's warm-up, which uses the highest connection count. */
+  readonly settleMsMax: number;
   readonly connections: readonly number[];
   /** Initial number of rows in each table. */
   readonly rows: number;
@@ -98,9 +99,12 @@ export async function measureWire(
   const lines: BenchLine[] = [];
   for (const workload of WORKLOADS) {
     const measured = running.filter(({ system }) => isMeasured(system, workload.id, options));
-    const settling = { ...options, seconds: options.settleMs / 1_000 };
-    const most = Math.max(...options.connections);
-    for (const each of measured) await measure(each, { workload, connections: most }, settling);
+    const most = { workload, connections: Math.max(...options.connections) };
+    await warmUp(
+      measured,
+      async (each, seconds) => (await measure(each, most, { ...options, seconds, warmupMs: 0 })).perSecond,
+      options.settleMsMax / 1_000,
+    );
     for (const connections of options.connections) {
       for (
         const line of await inTurns(measured, (each) => measure(each, { workload, connections }, options))

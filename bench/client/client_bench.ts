@@ -2,12 +2,13 @@
  * Measures the installed TypeScript client in Node.js, next to mysql2 on the same three nodes. Linux only.
  *
  *   deno run -A bench/client/client_bench.ts [--before PATH] [--postgres BIN_DIRECTORY] [--node PROGRAM]
- *     [--only PATTERN] [--rounds 5] [--seconds 1] [--warmup 3]
+ *     [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20]
  *
- * `--only` selects rows, such as `read/64`. Ratios are medians over the rounds, relative to the first system.
+ * `--only` selects rows by `WORKLOAD/CALLS/DRIVER`, such as `read/64/tls`. The drivers are `client`, `tls` (the client
+ * with TLS and a token) and `mysql2`. `--warmup` limits each system's warm-up, in seconds. A ratio is the median and
+ * the quartiles of the rounds' ratios.
  */
 import { execFileSync } from "node:child_process";
-import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { STABLE_LEADER } from "../../tests/cluster/process_cluster.ts";
 import { TestAuthority } from "../../tests/support/certificates.ts";
@@ -18,13 +19,14 @@ import { JobProcess } from "../support/job_process.ts";
 import { describeMachine, machineText } from "../support/machine.ts";
 import { markdownTable, whole } from "../support/report.ts";
 import { cpuMs } from "../support/usage.ts";
-import { versionsOf } from "../support/versions.ts";
+import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
 
-const DRIVERS = ["mysql2@3.27.0", "postgres@4.4.0"];
+const PACKAGES = ["mysql2@3.27.0", "postgres@4.4.0"];
 /** A writer stays in an executor for a while after a large batch, so single calls are measured first. */
 const LOADS = [1, 64].flatMap((calls) =>
   ["read", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
 );
+const DRIVERS = ["client", "tls", "mysql2"] as const;
 
 interface Server {
   readonly driver: "walraft" | "mysql2" | "postgres";
@@ -33,6 +35,8 @@ interface Server {
   readonly processIds: readonly number[];
 }
 
+type Nodes = Server & { readonly mysqlUrl: string };
+
 interface Round {
   readonly perSecond: number;
   readonly applicationUs: number;
@@ -40,7 +44,14 @@ interface Round {
 }
 
 type Load = typeof LOADS[number];
-type Measure = (load: Load, seconds: string) => Promise<Round>;
+type Driver = typeof DRIVERS[number];
+type Measure = (load: Load, seconds: number) => Promise<Round>;
+
+interface System {
+  readonly name: "walraft" | "walraft before" | "PostgreSQL";
+  readonly driver: Driver | "postgres.js";
+  readonly measure: Measure;
+}
 
 const { values: options } = parseArgs({
   options: {
@@ -48,17 +59,21 @@ const { values: options } = parseArgs({
     postgres: { type: "string" },
     node: { type: "string", default: "node" },
     only: { type: "string", default: "" },
-    rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "1" },
-    warmup: { type: "string", default: "3" },
+    rounds: { type: "string", default: "11" },
+    seconds: { type: "string", default: "0.5" },
+    warmup: { type: "string", default: String(WARM_UP_SECONDS_MAX) },
   },
 });
 await using stack = new AsyncDisposableStack();
 const authority = stack.use(await TestAuthority.create());
 Deno.env.set("NODE_EXTRA_CA_CERTS", authority.file);
 
-/** Returns the application's path in a project with the npm package of a source directory. */
-function installApplication(source: string): string {
+function driversFor({ workload, calls }: Load): Driver[] {
+  return DRIVERS.filter((driver) => new RegExp(options.only).test(`${workload}/${calls}/${driver}`));
+}
+
+/** Returns a project with the application and the npm package of a source directory. */
+function installProject(source: string): string {
   const cwd = Deno.makeTempDirSync({ prefix: "walraft-client-" });
   stack.defer(() => Deno.remove(cwd, { recursive: true }));
   execFileSync(Deno.execPath(), ["task", "--quiet", "pack", "--output", cwd], { cwd: source });
@@ -70,20 +85,20 @@ function installApplication(source: string): string {
     "--no-audit",
     "--omit=optional",
     tarball!.name,
-    ...DRIVERS,
+    ...PACKAGES,
   ], { cwd });
   Deno.copyFileSync(new URL("application.mjs", import.meta.url), `${cwd}/application.mjs`);
-  return `${cwd}/application.mjs`;
+  return cwd;
 }
 
 /** @param token if set, the nodes also use TLS */
-async function startNodes(program: string, token?: string): Promise<Server & { readonly mysqlUrl: string }> {
+async function startNodes(project: string, token?: string): Promise<Nodes> {
   const { certificate, key } = await authority.sign("node");
   const security = token === undefined ? [] : ["--token", token, "--tls-cert", certificate, "--tls-key", key];
   const cluster = stack.use(await BenchCluster.empty(["--exit-with-parent", STABLE_LEADER, ...security]));
   for (let count = 0; count < 3; count++) {
     const node = cluster.addNode();
-    node.program = program;
+    node.program = `${project}/node_modules/walraft/dist/npm/program/walraft.js`;
     node.authority = token && authority.text;
     node.listen("mysql");
     node.start();
@@ -94,12 +109,20 @@ async function startNodes(program: string, token?: string): Promise<Server & { r
   return { driver: "walraft", url, token, processIds, mysqlUrl: `mysql://root@${protocolAddress}/main` };
 }
 
-function startApplication(path: string, server: Server): Measure {
+/** Resolves once the application has connected and created its tables. */
+async function startApplication(project: string, server: Server): Promise<Measure> {
   const application = stack.use(
-    new JobProcess<object, Record<"count" | "ms" | "cpuUs", number>>(path, [options.node]),
+    new JobProcess<object, Record<"count" | "ms" | "cpuUs", number>>(`${project}/application.mjs`, [
+      options.node,
+    ]),
   );
+  const open = (calls: number) => application.ask({ ...server, workload: "read", calls, ms: 0 }, 0);
+  await open(0);
   return async (load, seconds) => {
-    const runMs = Number(seconds) * 1_000;
+    // This reopens the connections that timed out during the other systems' turns. Node.js opens up to two per
+    // caller, because a connection becomes free only after its caller has continued.
+    await open(2 * load.calls);
+    const runMs = seconds * 1_000;
     const beforeMs = cpuMs(server.processIds)!;
     const { count, ms, cpuUs } = await application.ask({ ...server, ...load, ms: runMs }, runMs);
     const serverUs = (cpuMs(server.processIds)! - beforeMs) * 1_000 / count;
@@ -107,68 +130,100 @@ function startApplication(path: string, server: Server): Measure {
   };
 }
 
-async function startSystems(): Promise<Map<string, Measure>> {
-  const systems = new Map<string, Measure>();
-  const versions = versionsOf(options.before);
-  const present = versions.at(-1)!;
-  for (const { name, program } of versions.slice(0, -1)) {
-    systems.set(name, startApplication(installApplication(dirname(program)), await startNodes(program)));
-  }
-  const path = installApplication(`${import.meta.dirname}/../..`);
-  const nodes = await startNodes(present.program);
-  systems.set(present.name, startApplication(path, nodes));
-  systems.set(
-    "walraft, TLS and token",
-    startApplication(path, await startNodes(present.program, crypto.randomUUID())),
-  );
-  systems.set("walraft, mysql2", startApplication(path, { ...nodes, driver: "mysql2", url: nodes.mysqlUrl }));
-  if (options.postgres === undefined) return systems;
-  const servers = stack.use(await ServerProcesses.open("postgres"));
-  const url = await startPostgres(servers, options.postgres);
-  return systems.set(
-    "PostgreSQL, postgres.js",
-    startApplication(path, { driver: "postgres", url, processIds: servers.processIds }),
-  );
+async function startWalraft(name: System["name"], project: string): Promise<System[]> {
+  const nodes = await startNodes(project);
+  const mysql: Server = { ...nodes, driver: "mysql2", url: nodes.mysqlUrl };
+  return [
+    { name, driver: "client", measure: await startApplication(project, nodes) },
+    { name, driver: "mysql2", measure: await startApplication(project, mysql) },
+  ];
 }
 
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1]!;
+async function startSystems(): Promise<System[]> {
+  const project = installProject(`${import.meta.dirname}/../..`);
+  const systems = await startWalraft("walraft", project);
+  if (LOADS.flatMap(driversFor).includes("tls")) {
+    const nodes = await startNodes(project, crypto.randomUUID());
+    systems.push({ name: "walraft", driver: "tls", measure: await startApplication(project, nodes) });
+  }
+  if (options.before !== undefined) {
+    systems.push(...await startWalraft("walraft before", installProject(options.before)));
+  }
+  if (options.postgres !== undefined) {
+    const servers = stack.use(await ServerProcesses.open("postgres"));
+    const url = await startPostgres(servers, options.postgres);
+    const measure = await startApplication(project, {
+      driver: "postgres",
+      url,
+      processIds: servers.processIds,
+    });
+    systems.push({ name: "PostgreSQL", driver: "postgres.js", measure });
+  }
+  return systems;
+}
+
+function quantile(values: readonly number[], share: number): number {
+  return values.toSorted((a, b) => a - b)[Math.floor(values.length * share)]!;
+}
+
+function pairedRatio(rounds: readonly Round[], others: readonly Round[] | undefined): string {
+  if (others === undefined || others === rounds) return "";
+  const ratios = rounds.map(({ perSecond }, at) => perSecond / others[at]!.perSecond);
+  const [low, median, high] = [0.25, 0.5, 0.75].map((share) => quantile(ratios, share).toFixed(2));
+  return `${median} (${low}–${high})`;
 }
 
 /** Returns a table row for each system. Every other round runs the systems in reverse. */
-async function compare(systems: ReadonlyMap<string, Measure>, load: Load): Promise<string[][]> {
-  const results = [...systems].map(([name, measure]) => ({ name, measure, rounds: [] as Round[] }));
-  for (const { measure } of results) await measure(load, options.warmup);
+async function compare(systems: readonly System[], load: Load): Promise<string[][]> {
+  const { seconds, isSteady, coldRates } = await warmUp(
+    systems,
+    async ({ measure }, seconds) => (await measure(load, seconds)).perSecond,
+    Number(options.warmup),
+  );
+  const results = systems.map((system) => ({ ...system, rounds: [] as Round[] }));
   for (let round = 0; round < Number(options.rounds); round++) {
     for (const { measure, rounds } of round % 2 === 0 ? results : results.toReversed()) {
-      // This reopens the connections that timed out during the other systems' turns. Node.js opens up to two per
-      // caller, because a connection becomes free only after its caller has continued.
-      await measure({ ...load, calls: 2 * load.calls }, "0");
-      rounds.push(await measure(load, options.seconds));
+      rounds.push(await measure(load, Number(options.seconds)));
     }
   }
-  return results.map(({ name, rounds }) => {
-    const figures = (["perSecond", "applicationUs", "serverUs"] as const).flatMap((figure) => [
-      whole(median(rounds.map((each) => each[figure]))),
-      median(rounds.map((each, at) => each[figure] / results[0]!.rounds[at]![figure])).toFixed(2),
-    ]);
-    return [`${load.workload}/${load.calls}`, name, ...figures];
+  const postgres = results.find(({ name }) => name === "PostgreSQL");
+  return results.map(({ name, driver, rounds }, at) => {
+    const before = results.find((other) => other.name === "walraft before" && other.driver === driver);
+    const median = (figure: keyof Round): string => whole(quantile(rounds.map((each) => each[figure]), 0.5));
+    return [
+      `${load.workload}/${load.calls}/${driver}`,
+      name,
+      median("perSecond"),
+      pairedRatio(rounds, before?.rounds),
+      pairedRatio(rounds, postgres?.rounds),
+      median("applicationUs"),
+      median("serverUs"),
+      whole(coldRates[at]!),
+      `${seconds}${isSteady ? "" : ", not steady"}`,
+    ];
   });
 }
 
+const HEAD = [
+  "workload/calls/driver",
+  "system",
+  "calls/s",
+  "÷ before",
+  "÷ PostgreSQL",
+  "application µs",
+  "server µs",
+  "first second",
+  "warm-up s",
+];
 const systems = await startSystems();
 const rows: string[][] = [];
-for (
-  const load of LOADS.filter(({ workload, calls }) => new RegExp(options.only).test(`${workload}/${calls}`))
-) {
-  console.error(`Measuring ${load.workload}/${load.calls}`);
-  rows.push(...await compare(systems, load));
+for (const load of LOADS) {
+  const drivers = driversFor(load);
+  if (drivers.length === 0) continue;
+  const wanted = systems.filter(({ driver }) => driver === "postgres.js" || drivers.includes(driver));
+  const measured = await compare(wanted, load);
+  for (const row of measured) console.error(row.join(" | "));
+  rows.push(...measured);
 }
 console.log(`${machineText(describeMachine())}; Node.js ${execFileSync(options.node, ["--version"])}`);
-console.log(
-  markdownTable(
-    ["workload/calls", "system", "calls/s", "ratio", "application µs", "ratio", "server µs", "ratio"],
-    rows,
-    2,
-  ),
-);
+console.log(markdownTable(HEAD, rows, 2));

@@ -13,8 +13,8 @@ import type { WorkloadSizes } from "./workloads.ts";
 export interface RunOptions {
   readonly seconds: number;
   readonly warmupMs: number;
-  /** How long each workload runs before its first measurement. */
-  readonly settleMs: number;
+  /** The limit of the warm-up before a workload's first measurement. */
+  readonly settleMsMax: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
   /**
@@ -118,7 +118,7 @@ function driftBetween(first: readonly BenchLine[], second: readonly BenchLine[])
 export const SMOKE: Omit<RunOptions, "only"> = {
   seconds: 0.1,
   warmupMs: 20,
-  settleMs: 20,
+  settleMsMax: 20,
   connections: [1, 4],
   sizes: { ...SIZES, rows: 500, rowsPerBatch: 20, rowsPerBulk: 100 },
   kills: 1,

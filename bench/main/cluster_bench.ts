@@ -17,6 +17,7 @@ import { scenarioTable } from "../scenarios/scenario.ts";
 import type { ScenarioResult } from "../scenarios/scenarios.ts";
 import { profileStages, profileText } from "../profile/stage_profile.ts";
 import { comparison } from "../support/versions.ts";
+import { WARM_UP_SECONDS_MAX } from "../support/warm_up.ts";
 import type { WorkloadId } from "./workloads.ts";
 
 function optionsFrom(args: string[]) {
@@ -38,7 +39,7 @@ function optionsFrom(args: string[]) {
   const full = {
     seconds: Number(values.seconds),
     warmupMs: 500,
-    settleMs: 6_000,
+    settleMsMax: WARM_UP_SECONDS_MAX * 1_000,
     connections: values.connections.split(",").map(Number),
     sizes: SIZES,
     kills: Number(values.kills),

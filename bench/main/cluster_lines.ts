@@ -8,6 +8,7 @@ import { LoadClient } from "../support/load_client.ts";
 import type { Load, LoadOutcome } from "../support/load_process.ts";
 import { costs, cpuMs, metricIn, type Usage } from "../support/usage.ts";
 import { inTurns, type Version, versionsOf } from "../support/versions.ts";
+import { warmUp } from "../support/warm_up.ts";
 import {
   ANALYSIS,
   analysisSteps,
@@ -23,8 +24,8 @@ import {
 export interface ClusterBenchOptions {
   readonly seconds: number;
   readonly warmupMs: number;
-  /** How long each workload runs at the highest connection count before it is measured. The default is 0. */
-  readonly settleMs?: number;
+  /** The limit of each workload's warm-up, which uses the highest connection count. The default is 0. */
+  readonly settleMsMax?: number;
   readonly connections: readonly number[];
   readonly sizes: WorkloadSizes;
   /** Selects the workloads to run. `system` is `walraft` for every version. */
@@ -88,11 +89,11 @@ export async function measureCluster(
   for (const { id, connections: own } of workloads(options.sizes)) {
     const running = all.filter(({ system }) => system.workloads.some((each) => each.id === id));
     const levels = own ?? options.connections;
-    if (options.settleMs !== undefined && options.settleMs > 0) {
-      const settling = { ...options, seconds: options.settleMs / 1_000 };
-      const most = { id, connections: Math.max(...levels), options: settling, client };
-      for (const each of running) await measure(each, most);
-    }
+    await warmUp(running, async (each, seconds) => {
+      const turn = { ...options, seconds, warmupMs: 0 };
+      const [line] = await measure(each, { id, connections: Math.max(...levels), options: turn, client });
+      return line.perSecond;
+    }, (options.settleMsMax ?? 0) / 1_000);
     for (const connections of levels) {
       const beside: BenchLine[] = [];
       const measured = await inTurns(running, async (each) => {

@@ -1,7 +1,7 @@
 /**
  * Runs unmodified sysbench with 16 threads against three walraft nodes and, if it is installed, a three-node
  * Galera cluster. All threads connect to one node, which for walraft is the leader. The systems take turns, and
- * each result is the median of several rounds. A full run takes about five minutes.
+ * each result is the median of several rounds. A full run takes up to seven minutes.
  *
  *     deno run -A bench/scenarios/sysbench_bench.ts [--seconds 4] [--test oltp_read_only|oltp_read_write]
  *         [--walraft-only] [--first-port PORT] [--smoke]
@@ -15,6 +15,7 @@ import { printScenario, type ScenarioOptions, type ScenarioRow } from "./scenari
 import { isOnPath, ServerProcesses } from "../baselines/server_processes.ts";
 import { cpuMs } from "../support/usage.ts";
 import { medianRound, ROUNDS } from "../support/versions.ts";
+import { warmUp } from "../support/warm_up.ts";
 
 const THREADS = 16;
 const ROWS = 100_000;
@@ -24,38 +25,31 @@ const TESTS = ["oltp_read_only", "oltp_read_write"] as const;
 
 type Test = typeof TESTS[number];
 
-/** The warmup ends at either limit. V8 optimizes code by call count, not by elapsed time. */
-interface Warmup {
-  readonly transactions: number;
-  readonly seconds: number;
-}
-
 interface Workload {
   readonly test: Test;
   /** Sets `innodb_snapshot_isolation = 0`, so that reads are not validated. This is MariaDB 10.11's default. */
   readonly isUnvalidated?: boolean;
   /** Runs Galera with walraft's guarantees instead of its defaults. */
   readonly isGaleraSerializable?: boolean;
-  readonly warmup: Warmup;
+  /** The limit of the warm-up. A workload that has already run with other settings needs less. */
+  readonly warmupSeconds: number;
   /** The targets, relative to Galera. */
   readonly cpuMax?: number;
   readonly rateMin?: number;
 }
 
 const WORKLOADS: readonly Workload[] = [
-  { test: "oltp_read_only", warmup: { transactions: 12_000, seconds: 25 }, cpuMax: 1.3 },
-  { test: "oltp_read_only", isGaleraSerializable: true, warmup: { transactions: 1_000, seconds: 2 } },
-  { test: "oltp_read_write", warmup: { transactions: 10_000, seconds: 45 }, cpuMax: 2.5, rateMin: 0.3 },
-  { test: "oltp_read_write", isGaleraSerializable: true, warmup: { transactions: 1_000, seconds: 2 } },
+  { test: "oltp_read_only", warmupSeconds: 25, cpuMax: 1.3 },
+  { test: "oltp_read_only", isGaleraSerializable: true, warmupSeconds: 5 },
+  { test: "oltp_read_write", warmupSeconds: 45, cpuMax: 2.5, rateMin: 0.3 },
+  { test: "oltp_read_write", isGaleraSerializable: true, warmupSeconds: 5 },
   {
     test: "oltp_read_write",
     isUnvalidated: true,
-    warmup: { transactions: 4_000, seconds: 15 },
+    warmupSeconds: 15,
     rateMin: 0.5,
   },
 ];
-/** Galera only needs to fill its caches. */
-const GALERA_WARMUP: Warmup = { transactions: 3_000, seconds: 5 };
 
 interface SysbenchOptions extends ScenarioOptions {
   readonly tests: readonly Test[];
@@ -166,10 +160,12 @@ async function measureInTurns(
   ];
   for (const system of systems) {
     if (system.isGalera) await setSerializable(system.port, workload.isGaleraSerializable === true);
-    const { transactions, seconds } = system.isGalera ? GALERA_WARMUP : workload.warmup;
-    const events = transactions / (options.smoke ? SMOKE_DIVISOR : 1);
-    await sysbench(system, options, [`--events=${events}`, `--time=${seconds}`, ...load(system)]);
   }
+  await warmUp(
+    systems,
+    async (system, seconds) => (await measure(system, load(system), { ...options, seconds })).perSecond,
+    options.smoke ? 0 : workload.warmupSeconds,
+  );
   const rounds = systems.map((): Measurement[] => []);
   for (let round = 0; round < (options.smoke ? 1 : ROUNDS); round++) {
     for (const [at, system] of systems.entries()) {

@@ -9,6 +9,7 @@ import { PacketClient } from "../../tests/mysql/packet_client.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
 import { prepareRequest } from "../../net/cli/bench/request_template.ts";
 import { runLoad } from "../../net/cli/bench/http_load.ts";
+import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
 
 const CONNECTIONS = 16;
 const ROWS = 10_000;
@@ -20,7 +21,7 @@ const SELECT = "SELECT id, name FROM person WHERE id = 4711";
  */
 const PACKETS = { [SELECT]: 6, [INSERT]: 1 };
 
-const durationMs = Number(Deno.args[0] ?? 3) * 1_000;
+const seconds = Number(Deno.args[0] ?? 3);
 await using cluster = await BenchCluster.serving("mysql", 1);
 const [node] = cluster.nodes;
 const port = node!.protocolPort;
@@ -33,11 +34,17 @@ setUp.close();
 
 for (const [sql, method] of [[SELECT, "query"], [INSERT, "execute"]] as const) {
   const request = prepareRequest(`/v1/databases/main/${method}`, { sql });
-  const load = { urls: [node!.url], connections: CONNECTIONS, durationMs };
-  const http = await runLoad({ ...load, warmupMs: durationMs / 4, request: () => request });
-  await mysqlRate(sql, durationMs / 4);
-  const mysql = await mysqlRate(sql, durationMs);
-  console.log(`${method.padEnd(8)} HTTP ${http.requestsPerSecond.toFixed(0)}/s  MySQL ${mysql.toFixed(0)}/s`);
+  const load = { urls: [node!.url], connections: CONNECTIONS, warmupMs: 0, request: () => request };
+  const overHttp = async (seconds: number): Promise<number> =>
+    (await runLoad({ ...load, durationMs: seconds * 1_000 })).requestsPerSecond;
+  const overMysql = (seconds: number): Promise<number> => mysqlRate(sql, seconds * 1_000);
+  await warmUp(
+    [overHttp, overMysql],
+    (run, turn) => run(turn),
+    seconds < 1 ? seconds / 4 : WARM_UP_SECONDS_MAX,
+  );
+  const [http, mysql] = [await overHttp(seconds), await overMysql(seconds)];
+  console.log(`${method.padEnd(8)} HTTP ${http.toFixed(0)}/s  MySQL ${mysql.toFixed(0)}/s`);
 }
 
 async function mysqlRate(sql: keyof typeof PACKETS, runMs: number): Promise<number> {

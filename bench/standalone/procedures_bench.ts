@@ -14,6 +14,7 @@ import { BenchCluster } from "../support/bench_cluster.ts";
 import { processSeconds } from "../support/process_memory.ts";
 import { markdownTable } from "../support/report.ts";
 import type shop from "../modules/shop_module.ts";
+import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
 
 const ITEMS = 1_000;
 
@@ -77,8 +78,8 @@ export async function benchProcedures(
     return { perSecond: count / passed, cpuMs: (cpu() - cpuBefore) * 1_000 / count };
   };
   const ways = Object.keys(WAYS) as Way[];
-  // Warm up, so that V8 compiles the hot paths.
-  for (const way of ways) await measure(way, seconds * 500);
+  const rateOf = async (way: Way, seconds: number) => (await measure(way, seconds * 1_000)).perSecond;
+  await warmUp(ways, rateOf, seconds < 1 ? seconds / 2 : WARM_UP_SECONDS_MAX);
   const results = [];
   for (let round = 0; round < rounds; round++) {
     const costs: [Way, Cost][] = [];

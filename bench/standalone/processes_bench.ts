@@ -4,7 +4,7 @@
  * cluster, and the clusters receive load in alternating turns. Linux only.
  *
  *   deno run -A bench/standalone/processes_bench.ts [--processes 0,2] [--workloads stale,linearizable,insert]
- *     [--connections 64,1] [--rounds 5] [--seconds 2] [--warmup 3] [--cores 8] [--rqlite PATH] [--smoke]
+ *     [--connections 64,1] [--rounds 5] [--seconds 2] [--warmup 20] [--cores 8] [--rqlite PATH] [--smoke]
  */
 import { parseArgs } from "node:util";
 import { eventually, STABLE_LEADER } from "../../tests/cluster/process_cluster.ts";
@@ -16,6 +16,7 @@ import { costTables, startCpuMeter, type SystemTurns, type Turn } from "../suppo
 import { childrenRunning } from "../support/process_memory.ts";
 import { postToRqlite, RQLITE, RQLITE_API, startRqlite } from "../baselines/rqlite_baseline.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
+import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
 import {
   fillIndexed,
   fillPoint,
@@ -140,9 +141,12 @@ async function benchProcesses(options: Options): Promise<SystemTurns[][]> {
   }
   const comparisons: SystemTurns[][] = [];
   for (const workload of options.workloads) {
-    for (const system of systems) {
-      await runTurn(client, system, workload, Math.max(...options.connections), options.warmupSeconds);
-    }
+    const most = Math.max(...options.connections);
+    await warmUp(
+      systems,
+      async (system, seconds) => (await runTurn(client, system, workload, most, seconds)).perSecond,
+      options.warmupSeconds,
+    );
     for (const connections of options.connections) {
       console.error(`Measuring ${workload} requests, --connections ${connections}`);
       const runs = systems.map((system) => ({ system, turns: [] as Turn[] }));
@@ -171,7 +175,7 @@ function optionsFrom(args: string[]): Options {
       connections: { type: "string", default: isSmoke ? "4" : "64,1" },
       rounds: { type: "string", default: isSmoke ? "1" : "5" },
       seconds: { type: "string", default: isSmoke ? "0.1" : "2" },
-      warmup: { type: "string", default: isSmoke ? "0.1" : "3" },
+      warmup: { type: "string", default: isSmoke ? "0.1" : String(WARM_UP_SECONDS_MAX) },
       cores: { type: "string", default: "8" },
       rqlite: { type: "string" },
       smoke: { type: "boolean" },

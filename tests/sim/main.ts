@@ -9,6 +9,7 @@
  *   deno task sim --serial --count 2000 run only the transactions that are compared with a serial run
  *   deno task sim --fleet --count 100   move databases between the clusters of a fleet
  *   deno task sim --mount --count 100   let two mounts compete for one database
+ *   deno task sim --mount --files       let them replicate a directory too
  *   deno task sim --canary "name"       find a run that detects the canary and store it in canaries.jsonl
  */
 import { parseArgs } from "node:util";
@@ -32,6 +33,7 @@ const { values } = parseArgs({
     serial: { type: "boolean", default: false },
     fleet: { type: "boolean", default: false },
     mount: { type: "boolean", default: false },
+    files: { type: "boolean", default: false },
     canary: { type: "string" },
     plan: { type: "string" },
   },
@@ -83,7 +85,7 @@ for (let seed = from; runs < count; seed++) {
     const report = await (values.clone
       ? simulateClone(seed, onNote)
       : values.mount
-      ? simulateMounts(seed, onNote)
+      ? simulateMounts(seed, onNote, values.files)
       : (own.clusters === undefined ? simulate : simulateFleet)(seed, onNote, own));
     if (values.fleet && "counts" in report) {
       moves += report.counts.arrival ?? 0;
@@ -99,7 +101,7 @@ for (let seed = from; runs < count; seed++) {
     const option = values.clone
       ? "--clone "
       : values.mount
-      ? "--mount "
+      ? `--mount ${values.files ? "--files " : ""}`
       : scenario === undefined
       ? ""
       : `--${scenario} `;

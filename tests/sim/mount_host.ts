@@ -5,7 +5,8 @@ import { NodeError } from "../../core/base/errors.ts";
 import { acquireLease, type Lease } from "../../core/mount/lease.ts";
 import { MountedDatabase } from "../../core/mount/mounted_database.ts";
 import { RemoteDatabase } from "../../core/mount/remote_database.ts";
-import type { Mounts } from "../../core/service/mounts.ts";
+import type { Node } from "../../core/node/node.ts";
+import type { MountRequest, Mounts } from "../../core/service/mounts.ts";
 import { inSqlite, MountedPager, PAGE_BYTES } from "../support/mounted_pager.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 import { MemoryTemporaryDisk } from "../support/temporary_disk.ts";
@@ -58,23 +59,38 @@ export class MountHost {
     this.life = { isOver: false, isPaused: false };
     this.#lease = undefined;
     const clock = new LifeClock(this.cluster.clock, this.life, () => 0, this.random.integer(96, 104) / 100);
-    this.#run(clock).then(() => this.restart(), (error) => this.violation ??= error);
+    const { life } = this;
+    sleep(clock, this.random.integer(1, 1_000)).then(() => this.mount(clock)).then(
+      () => life.isOver || this.restart(),
+      (error) => this.violation ??= life.isOver && error.name !== "AssertionError" ? undefined : error,
+    );
   }
 
-  async #run(clock: LifeClock) {
-    await sleep(clock, this.random.integer(1, 1_000));
-    const request = {
-      key: `${this.name}-${this.random.word()}`,
-      holder: this.name,
-      databases: [{ name: "app", mayCreate: true }],
-    };
-    const options = { request: () => request, onWait() {}, timeoutMs: Infinity, signal: { aborted: false } };
+  /** Runs one mount process until it exits. */
+  protected async mount(clock: LifeClock) {
+    const request = () => ({ databases: [{ name: "app", mayCreate: true }] });
+    await this.own(clock, request, () => {}, (lease) => this.#work(lease));
+  }
+
+  /** Waits for the lease, and runs `work`, which may fail only if the lease has ended. */
+  protected async own(
+    clock: LifeClock,
+    fields: () => Omit<MountRequest, "key" | "holder">,
+    onWait: () => void,
+    work: (lease: Lease) => Promise<void>,
+  ) {
+    const key = `${this.name}-${this.random.word()}`;
+    const request = () => ({ key, holder: this.name, ...fields() });
+    const options = { request, onWait, timeoutMs: Infinity, signal: { aborted: false } };
     const lease = (await acquireLease({ cluster: this.#link(clock), clock }, options))!;
     this.#lease = lease;
     try {
-      await this.#work(lease);
+      await work(lease);
     } catch (error) {
       if (isHeld(lease) || (error as Error).name === "AssertionError") throw error;
+      // A mount ends its own lease when it finds a bug.
+      const reason = await lease.ended;
+      if (/so the mount stops$/.test(reason.message)) throw reason;
       this.ledger.counts["lost leases"]++;
     }
     await lease.release();
@@ -109,31 +125,33 @@ export class MountHost {
     }
   }
 
-  /** Sends each call to a random node, over a network that loses, delays and repeats messages. */
-  #link(clock: LifeClock): Mounts {
+  /** Sends a call to a random node, over a network that loses, delays and repeats messages. */
+  protected call<T>(clock: LifeClock, timeoutMs: number, work: (node: Node) => Promise<T>): Promise<T> {
     const { random, cluster } = this;
-    const call = (method: keyof Mounts) => (...args: unknown[]) =>
-      new Promise((resolve, reject) => {
-        const cancel = clock.after(args.at(-1) as number, () =>
-          reject(new NodeError("commit_unknown", "no response")));
-        const respond = (settle: (outcome: unknown) => void) => (outcome: unknown) => {
-          if (random.chance(this.lossChance)) {
-            return void this.ledger.counts["lost responses"]++;
-          }
-          cancel();
-          clock.after(1, () =>
-            settle(outcome));
-        };
-        const deliver = async () => {
-          const { node } = random.pick(cluster.machines);
-          if (node === undefined) throw new NodeError("no_leader", "connection refused");
-          return await Reflect.apply(node[method], node, structuredClone(args));
-        };
-        if (random.chance(this.repeatChance)) {
-          cluster.clock.after(random.integer(1, 12_000), () => deliver().catch(() => {}));
-        }
-        if (!random.chance(this.lossChance)) deliver().then(respond(resolve), respond(reject));
-      });
+    return new Promise((resolve, reject) => {
+      const cancel = clock.after(timeoutMs, () => reject(new NodeError("commit_unknown", "no response")));
+      const respond = (settle: (outcome: T) => void) => (outcome: T) => {
+        if (random.chance(this.lossChance)) return void this.ledger.counts["lost responses"]++;
+        cancel();
+        clock.after(1, () => settle(outcome));
+      };
+      const deliver = async () => {
+        const { node } = random.pick(cluster.machines);
+        if (node === undefined) throw new NodeError("no_leader", "connection refused");
+        return await work(node);
+      };
+      if (random.chance(this.repeatChance)) {
+        cluster.clock.after(random.integer(1, 12_000), () => deliver().catch(() => {}));
+      }
+      if (!random.chance(this.lossChance)) deliver().then(respond(resolve), respond(reject));
+    });
+  }
+
+  #link(clock: LifeClock): Mounts {
+    const call = (method: keyof Mounts) => (...args: unknown[]) => {
+      const timeoutMs = args.findLast((value) => typeof value === "number")!;
+      return this.call(clock, timeoutMs, (node) => Reflect.apply(node[method], node, structuredClone(args)));
+    };
     return new Proxy({} as Mounts, { get: (_, method) => call(method as keyof Mounts) });
   }
 }

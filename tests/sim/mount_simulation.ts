@@ -1,6 +1,7 @@
 /** Two mounts compete for one database, while they and the cluster's nodes crash, pause and lose their network. */
 import { ok } from "node:assert/strict";
 import { SeededRandom } from "../support/seeded_random.ts";
+import { DirectoryHost, DirectoryLedger } from "./directory_host.ts";
 import { Ledger, MountHost } from "./mount_host.ts";
 import { SimCluster, STEP_MS } from "./sim_cluster.ts";
 import type { OnNote } from "./simulation.ts";
@@ -38,6 +39,16 @@ function faultsOf(
       host.life.isOver = true;
       return () => host.restart();
     },
+    ...host instanceof DirectoryHost && {
+      "cut a mount's power"() {
+        host.losePower();
+        return () => host.restart();
+      },
+      "replace a mount's machine"() {
+        host.erase();
+        return () => host.restart();
+      },
+    },
     "pause a mount"() {
       host.life.isPaused = true;
       return () => host.life.isPaused = false;
@@ -50,11 +61,11 @@ function faultsOf(
 }
 
 /** @throws Error that describes the violated guarantee */
-export async function simulateMounts(seed: number, onNote: OnNote = () => {}) {
+export async function simulateMounts(seed: number, onNote: OnNote = () => {}, hasFiles = false) {
   const random = new SeededRandom(seed);
   const cluster = new SimCluster(random.fork(), drawPlan(random.fork()));
-  const ledger = new Ledger();
-  const hosts = ["a", "b"].map((name) => new MountHost(name, cluster, ledger, random.fork()));
+  const [ledger, Host] = hasFiles ? [new DirectoryLedger(), DirectoryHost] : [new Ledger(), MountHost];
+  const hosts = ["a", "b"].map((name) => new Host(name, cluster, ledger, random.fork()));
   const note = (text: string) => onNote(cluster.clock.nowMs(), text);
   cluster.onEvent = (slot, event, facts) => note(`${slot}: ${event} ${JSON.stringify(facts)}`);
   let steps = 0;
@@ -80,7 +91,9 @@ export async function simulateMounts(seed: number, onNote: OnNote = () => {}) {
     for (const host of hosts) host.restart();
     for (let i = 0; i < FAULT_COUNT; i++) {
       await pass(random.integer(0, 3_000));
-      const host = hosts.find(({ isOwner }) => isOwner) ?? random.pick(hosts);
+      // A standby with files has state of its own to lose.
+      const isEligible = ({ isOwner }: MountHost) => isOwner && !(hasFiles && random.chance(0.3));
+      const host = hosts.find(isEligible) ?? random.pick(hosts);
       const [name, start] = random.pick(Object.entries(faultsOf(cluster, host, random)));
       const durationMs = random.integer(100, random.pick([2_000, 14_000]));
       note(`${name} for ${durationMs} ms, with mount ${host.name} selected`);

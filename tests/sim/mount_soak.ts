@@ -2,13 +2,20 @@ import { ok } from "node:assert/strict";
 import { sized } from "../support/rotation.ts";
 import { simulateMounts } from "./mount_simulation.ts";
 
-Deno.test("simulateMounts(): each owner has every acknowledged commit, and no two owners overlap", async () => {
+async function simulateSeeds(count: number, hasFiles: boolean) {
   const totals: Record<string, number> = {};
-  for (let seed = 1; seed <= sized(3, 20); seed++) {
-    const { counts } = await simulateMounts(seed).catch((cause) => {
-      throw new Error(`Seed ${seed}; replay it with: deno task sim --mount --seed ${seed}`, { cause });
+  for (let seed = 1; seed <= count; seed++) {
+    const { counts } = await simulateMounts(seed, undefined, hasFiles).catch((cause) => {
+      const options = `--mount ${hasFiles ? "--files " : ""}--seed ${seed}`;
+      throw new Error(`Seed ${seed}; replay it with: deno task sim ${options}`, { cause });
     });
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
   }
   ok(Object.values(totals).every((count) => count > 0), JSON.stringify(totals));
-});
+}
+
+Deno.test("simulateMounts(): each owner has every acknowledged commit, and no two owners overlap", () =>
+  simulateSeeds(sized(3, 20), false));
+
+Deno.test("simulateMounts(): with files, each owner has one instant, no older than any sync or commit", () =>
+  simulateSeeds(sized(3, 40), true));

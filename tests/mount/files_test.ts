@@ -99,6 +99,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await other.logged(/Mounted/);
     strictEqual(await script(other.directory, "cat config key"), "edited\n2");
     await rejects(walraft(cluster, "files", "upload", "old"), /Stop every mount first/);
+    await rejects(walraft(cluster, "files", "upload", "old-b"), /Cannot upload old-b: it is mounted/);
   },
 
   async "an existing mount adds its files only with the command, and then needs --files"(cluster) {

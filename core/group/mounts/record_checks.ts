@@ -1,6 +1,7 @@
 /** Validates a mount's record, and explains why a mount differs from the stored one. */
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { mountOptionsText } from "../../base/names/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
 import { databasesIn, encodeRecord } from "./record_table.ts";
 
@@ -27,10 +28,12 @@ export function differsFromRecord(
   const change = "To change them, stop all mounts, and run walraft files upload DIRECTORY with the new " +
     "--replicate, --files and --exclude options on the last owner";
   const stop = `To stop using --files, drop ${stored.database}, and run walraft unmark ${name}`;
-  const problem = given === undefined ? "this mount has no --files" : `this mount has ${optionsOf(given)}`;
+  const problem = given === undefined
+    ? "this mount has no --files"
+    : `this mount has ${mountOptionsText(given)}`;
   return new NodeError(
     "statement_refused",
-    `Cannot mount ${name}: it is recorded with the options ${optionsOf(stored)}, but ${problem}. ` +
+    `Cannot mount ${name}: it is recorded with the options ${mountOptionsText(stored)}, but ${problem}. ` +
       `Use the recorded options. ${change}${
         given === undefined && name !== stored.database ? `. ${stop}` : ""
       }`,
@@ -44,19 +47,4 @@ export function lacksDirectory(name: string): NodeError {
     `Cannot mount ${name} without --files: its data comes from a mount that also replicated the application's files. ` +
       `Add --files with a copy of those files' database, or run walraft unmark ${name} to mount it alone`,
   );
-}
-
-function optionsOf(record: MountRecord): string {
-  const { database, excludes, named }: MountRecord = JSON.parse(encodeRecord(record));
-  return [
-    ...named.map((each) => `--replicate ${quote(`${each.path}=${each.database}`)}`),
-    `--files ${database}`,
-    ...excludes.map((pattern) => `--exclude ${quote(pattern)}`),
-  ].join(" ");
-}
-
-/** Quotes a word for a shell. Control characters are replaced, because the result is printed on terminals. */
-function quote(word: string): string {
-  if (/^[\w./=-]+$/.test(word)) return word;
-  return `'${word.replaceAll("'", "'\\''").replace(/\p{Cc}/gu, "\ufffd")}'`;
 }

@@ -105,7 +105,7 @@ export class ChangeTracker implements ChangeGuard {
     if (this.#copy.byPath.has(path)) this.#tree.changeNames([path], []);
     else if (entry !== undefined) this.#tree.review(entry);
     else return;
-    return this.#afterFreeing();
+    return typeOf(status) === "file" && status!.size > 0 ? this.#afterFreeing() : this.#shipper.pace();
   }
 
   rename(from: Path, to: Path, isExchange: boolean, work: () => void): MaybePromise<void> {

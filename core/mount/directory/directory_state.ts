@@ -1,3 +1,4 @@
+import { mountOptionsText } from "../../base/names/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
 import type { Lease } from "../lease.ts";
 import { RemoteDatabase, retrying } from "../remote_database.ts";
@@ -45,13 +46,15 @@ export class DirectoryState {
   readonly requireFollowable = (head: Head): void => {
     const { database } = this.record;
     if (!head.isComplete) throw this.incompleteError();
-    if (selectionOf(head.record) === selectionOf(this.record)) return;
+    if (selectsSameFiles(head.record, this.record)) return;
     throw new DirectoryError(
-      `${database} stores the files of a mount with ${selectionOf(head.record)}, but this one has ` +
+      `its files were stored with the options ${
+        mountOptionsText({ ...head.record, database })
+      }, but this command has ` +
         `${
-          selectionOf(this.record)
+          mountOptionsText(this.record)
         }. Use the same options on every machine. To change them, stop every mount, ` +
-        `and run this on the last owner: ${this.ports.commandTo("upload")}`,
+        "and run walraft files upload DIRECTORY with the new options on the last owner",
     );
   };
 
@@ -84,8 +87,9 @@ export class DirectoryState {
   }
 }
 
-/** Describes the options that decide which files are stored. A restored copy may have other database names. */
-export function selectionOf({ excludes, named }: MountRecord): string {
-  const list = (texts: readonly string[]): string => JSON.stringify([...new Set(texts)].sort());
-  return `the patterns ${list(excludes)} and the named databases ${list(named.map(({ path }) => path))}`;
+/** Ignores the databases' names, which differ in a branch or a restored copy. */
+function selectsSameFiles(a: MountRecord, b: MountRecord): boolean {
+  const selectionOf = ({ excludes, named }: MountRecord): string =>
+    JSON.stringify([[...new Set(excludes)].sort(), named.map(({ path }) => path).sort()]);
+  return selectionOf(a) === selectionOf(b);
 }

@@ -1,7 +1,8 @@
 /** The commands for files that were changed while nothing was mounted. A mount never does this itself. */
+import { mountOptionsText } from "../../base/names/mount_options_text.ts";
 import type { Lease } from "../lease.ts";
 import { compare, type Comparison } from "./comparison.ts";
-import { type DirectoryState, selectionOf } from "./directory_state.ts";
+import type { DirectoryState } from "./directory_state.ts";
 import { DirectoryError, listed } from "./errors.ts";
 import { parentOf, type Path, pathOfText, TOP, typeOf } from "./stored_format.ts";
 import type { Head } from "./stored_tree.ts";
@@ -75,10 +76,11 @@ export async function uploadLocalChanges(
   }
   for (const path of excluded) if (!kept.has(path)) kept.set(path, undefined);
   requireUploadable(state, kept);
+  const options = mountOptionsText(record);
   const summary = [
     describeEdits(copy, { ...comparison, edits }),
     excluded.length > 0 ? `no longer stored: ${listed(excluded)}` : "",
-    selectionOf(head.record) === selectionOf(record) ? "" : `every mount now needs ${selectionOf(record)}`,
+    mountOptionsText(head.record) === options ? "" : `every mount now needs ${options}`,
   ].filter((part) => part !== "").join("; ");
 
   // A manifest that is saved before the upload has finished would forget the local deletions.

@@ -45,11 +45,8 @@ export class TrackedTree {
       copy.name(path, entry);
       affected.add(entry);
     }
-    for (const path of paths) {
-      const parent = copy.byPath.get(parentOf(path));
-      if (parent !== undefined) affected.add(parent);
-    }
     for (const entry of affected) this.review(entry);
+    this.#touchParents(paths);
   }
 
   /** Call when a file has gained or lost a name, even an excluded one. */
@@ -65,6 +62,8 @@ export class TrackedTree {
       // Under a new inode, the old chunks are freed in the background, and no commit waits for that.
       backlog.drop(entry);
       Object.assign(entry, { inode: this.shipper.newInode(), truncated: 0, isStored: false });
+      // A standby replaces the file, and must then restore its directories' times.
+      this.#touchParents(entry.paths);
     }
     const change = backlog.touch(entry);
     if (size > 0) change.smallestSize = Math.min(change.smallestSize, size);
@@ -115,6 +114,13 @@ export class TrackedTree {
       shipper.requireHealthy();
       if (entry.source === undefined) return;
       shipper.backlog.touch(entry, at, Math.min(BACKLOG_BYTES, status.size - at));
+    }
+  }
+
+  #touchParents(paths: readonly Path[]): void {
+    for (const path of paths) {
+      const parent = this.copy.byPath.get(parentOf(path));
+      if (parent !== undefined) this.shipper.backlog.touch(parent);
     }
   }
 

@@ -24,6 +24,8 @@ export class TreeWriter {
   readonly #garbage: Set<number>;
   #sql: PageSql | undefined;
   #hasWritten = false;
+  /** Whether the last attempt was rejected for lack of space. */
+  #isFull = false;
 
   constructor(
     readonly remote: RemoteDatabase,
@@ -47,18 +49,14 @@ export class TreeWriter {
    * @param isAwaited whether an operation waits for the batch, which then frees only as much as it needs
    */
   async commit(batch: Batch, dropped: ReadonlySet<number>, isAwaited: boolean): Promise<void> {
-    const freeing = isAwaited ? batch.chunkCount : Math.max(batch.chunkCount, IDLE_FREEING);
+    const usual = isAwaited ? batch.chunkCount : Math.max(batch.chunkCount, IDLE_FREEING);
+    const wasFull = this.#isFull;
     try {
-      await this.#attempt(batch, dropped, freeing);
+      await this.#attempt(batch, dropped, wasFull ? FULL_FREEING : usual);
     } catch (error) {
-      if (!isFull(error) || !this.hasGarbage && dropped.size === 0) throw error;
+      if (wasFull || !this.#isFull || !this.hasGarbage && dropped.size === 0) throw error;
       await this.#attempt(batch, dropped, FULL_FREEING);
     }
-  }
-
-  close(): void {
-    this.#sql?.close();
-    this.#sql = undefined;
   }
 
   async #attempt(batch: Batch, dropped: ReadonlySet<number>, freeing: number): Promise<void> {
@@ -81,10 +79,13 @@ export class TreeWriter {
       await sql.run(statements);
       await sql.commit();
       this.#hasWritten = true;
+      this.#isFull = false;
       for (const inode of dropped) this.#garbage.add(inode);
       for (const inode of freed) this.#garbage.delete(inode);
     } catch (error) {
-      this.close();
+      this.#isFull = isFull(error);
+      this.#sql?.close();
+      this.#sql = undefined;
       throw error;
     }
   }

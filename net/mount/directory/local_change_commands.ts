@@ -1,5 +1,6 @@
 /** Runs `walraft files upload` and `walraft files set-aside` on a directory that is not mounted. */
 import type { NodeError } from "../../../core/base/errors.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { DirectoryState } from "../../../core/mount/directory/directory_state.ts";
 import { DirectoryError } from "../../../core/mount/directory/errors.ts";
 import { setAsideLocalChanges, uploadLocalChanges } from "../../../core/mount/directory/local_changes.ts";
@@ -13,6 +14,8 @@ import { importIfPending } from "../open_replica.ts";
 import { LocalDisk } from "./local_disk.ts";
 import { directoryPorts, explained } from "./mounted_files.ts";
 
+const MOUNTED =
+  "it is mounted. The owner replicates any change that you make there; otherwise, stop the mount first";
 /** An import reads each page once. */
 const IMPORT_CACHE_BYTES = 1024 * 1024;
 
@@ -65,7 +68,7 @@ function withDirectory(
   work: (state: DirectoryState, directory: MountDirectory, options: MountOptions) => Promise<string>,
 ): Promise<string> {
   return explained(`${action} ${given.directory}`, async () => {
-    const directory = claimDirectory(given.directory, { mayCreate: false });
+    const directory = claimUnmounted(given.directory);
     using disk = new LocalDisk(directory);
     const record = recordOf(given) ?? lastRecordOf(disk);
     if (record === undefined) {
@@ -88,4 +91,14 @@ function withDirectory(
       state.manifest.abandon();
     }
   });
+}
+
+function claimUnmounted(given: string): MountDirectory {
+  try {
+    return claimDirectory(given, { mayCreate: false });
+  } catch (cause) {
+    const reason = messageOf(cause).replace(/^Cannot mount .*?: /, "");
+    const isMounted = reason.startsWith("another walraft mount");
+    throw new DirectoryError(isMounted ? MOUNTED : reason, { cause });
+  }
 }

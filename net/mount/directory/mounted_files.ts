@@ -1,4 +1,5 @@
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import { mountOptionsText, shellWord } from "../../../core/base/names/mount_options_text.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
 import type { ChangeGuard } from "../../../core/mount/directory/change_guard.ts";
@@ -27,14 +28,8 @@ export async function directoryPorts(
   record: MountRecord,
   { queries, signal, report }: MountContext,
 ): Promise<DirectoryPorts> {
-  const words = [
-    directory,
-    ...record.named.flatMap(({ path, database }) => ["--replicate", `${path}=${database}`]),
-    ...["--files", record.database],
-    ...record.excludes.flatMap((pattern) => ["--exclude", pattern]),
-  ];
-  const quoted = words.map((word) => /^[\w=./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
-  const commandTo = (verb: string): string => `walraft files ${verb} ${quoted.join(" ")}`;
+  const commandTo = (verb: string): string =>
+    `walraft files ${verb} ${shellWord(directory)} ${mountOptionsText(record)}`;
   const engine = await loadEngineAside("sqlite-wasm");
   return {
     disk,

@@ -73,32 +73,6 @@ export class FileSystem {
         return this.#afterInvalidations(this.#locks.setOrWait(inode, request.lock(), request.id));
       case Op.getlk:
         return this.#locks.test(inode, request.lock());
-      case Op.read:
-        return this.#guarded.access(
-          inode,
-          false,
-          () => this.#fileOf(request).read(request.u64(8), request.u32(16)),
-        );
-      case Op.write:
-        return this.#write(inode, request);
-      case Op.fsync:
-      case Op.fsyncdir:
-        return this.#guarded.sync(inode, () => this.#fileOf(request).sync());
-      case Op.fallocate: {
-        const origin = originOf(request, request.u64(0));
-        const [file, at, length, mode] = [
-          this.#fileOf(request),
-          request.u64(8),
-          request.u64(16),
-          request.u32(24),
-        ];
-        return this.#guarded.allocate(
-          inode,
-          at + length,
-          mode,
-          () => file.allocate(at, length, mode, origin),
-        );
-      }
       case Op.getattr:
         return this.#afterInvalidations(attributeReply(inode.status()));
       case Op.setattr: {
@@ -132,6 +106,39 @@ export class FileSystem {
         this.#listings.delete(handle);
         // Only open file description locks remain after the flush.
         return this.#close(inode, (lock) => lock.handle === handle, originOf(request, handle));
+      }
+      default:
+        return this.#handleContent(inode, request);
+    }
+  }
+
+  #handleContent(inode: Inode, request: Request): MaybePromise<Reply> {
+    switch (request.op) {
+      case Op.read:
+        return this.#guarded.access(
+          inode,
+          false,
+          () => this.#fileOf(request).read(request.u64(8), request.u32(16)),
+        );
+      case Op.write:
+        return this.#write(inode, request);
+      case Op.fsync:
+      case Op.fsyncdir:
+        return this.#guarded.sync(inode, () => this.#fileOf(request).sync());
+      case Op.fallocate: {
+        const origin = originOf(request, request.u64(0));
+        const [file, at, length, mode] = [
+          this.#fileOf(request),
+          request.u64(8),
+          request.u64(16),
+          request.u32(24),
+        ];
+        return this.#guarded.allocate(
+          inode,
+          at + length,
+          mode,
+          () => file.allocate(at, length, mode, origin),
+        );
       }
       default:
         return this.#handleName(request);

@@ -1,0 +1,56 @@
+/** Golden files for the database of `--files`, and for the manifest in a mount's directory. */
+import { deepEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { type DirectoryMachine, withMachines } from "../support/directory_machine.ts";
+
+const DUMP = new URL("v13/mounted_files.sql", import.meta.url);
+const MANIFEST = new URL("v13/manifest-1.json", import.meta.url);
+const MANIFEST_PATH = ".walraft/manifest-1.json";
+
+async function writeSample({ unmounted: files }: DirectoryMachine) {
+  await files.put("dir/\xff.txt", "text");
+  await files.link("dir/\xff.txt", "hard");
+  await files.symlink("soft", "hard");
+  await files.put("sparse", "");
+  await files.write("sparse", 32_768, Uint8Array.of(1, 2));
+  for (const path of files.disk.paths) {
+    await files.change(path, { uid: 1, gid: 2, modifiedNs: 2n ** 60n + 1n });
+  }
+}
+
+/** The writer's ID is random. */
+function rowsOf(database: DatabaseSync) {
+  const queries = ["sql FROM sqlite_schema", "first_version, record FROM writers"]
+    .concat(["directory", "files", "chunks", "changes", "garbage"].map((table) => `* FROM ${table}`));
+  return queries.map((query) => database.prepare(`SELECT ${query}`, { readBigInts: true }).all());
+}
+
+Deno.test("stock SQLite finds the rows of v13/mounted_files.sql in a backup of the files", () =>
+  withMachines(async (machine, _, { client }) => {
+    await writeSample(machine);
+    await machine.mount({ imports: true });
+    await machine.stop();
+    const directory = Deno.makeTempDirSync();
+    try {
+      await Deno.writeFile(`${directory}/files.db`, client.database("files").backup());
+      using backup = new DatabaseSync(`${directory}/files.db`);
+      using golden = new DatabaseSync(":memory:");
+      golden.exec(Deno.readTextFileSync(DUMP));
+      deepEqual(rowsOf(backup), rowsOf(golden));
+    } finally {
+      Deno.removeSync(directory, { recursive: true });
+    }
+  }));
+
+Deno.test("a mount continues from v13/mounted_files.sql and v13/manifest-1.json", () =>
+  withMachines(async (old, fresh, { client }) => {
+    const statements = Deno.readTextFileSync(DUMP).split(";\n").filter((sql) => /^(CREATE|INSERT)/.test(sql));
+    await client.database("files").batch(statements);
+    await writeSample(old);
+    await old.unmounted.put(MANIFEST_PATH, Deno.readTextFileSync(MANIFEST));
+    await old.unmounted.remove("soft");
+    // Only the manifest shows that the link was deleted here, and is not new in the cluster.
+    deepEqual(await old.upload(true), "Uploaded the local changes to files (deleted: soft)");
+    await fresh.mount();
+    deepEqual(fresh.disk.describe(), old.disk.describe());
+  }));

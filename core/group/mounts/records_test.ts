@@ -17,6 +17,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { MountRecord, MountRequest } from "../../service/mounts.ts";
+import { SELECT_RECORDS } from "./record_table.ts";
 
 const RECORDED = {
   code: "statement_refused",
@@ -110,6 +111,20 @@ Deno.test("a record is not stored after its lease has ended", async () => {
   await cluster.close();
 });
 
+Deno.test("no mount starts while the records cannot be read", async () => {
+  const cluster = await startRecorded();
+  const { pool } = cluster.node(1).member;
+  const read = pool.read;
+  pool.read = (view, query) =>
+    query.sql === SELECT_RECORDS ? Promise.reject(new Error("no executor")) : read.call(pool, view, query);
+  await rejects(visit(cluster, PLAIN), { code: "timeout", message: /mount records.*no executor/ });
+  await rejects(visit(cluster, PLAIN), { code: "timeout" });
+  pool.read = read;
+  await cluster.advance(1_000, 50);
+  await rejects(visit(cluster, PLAIN), RECORDED);
+  await cluster.close();
+});
+
 Deno.test("an invalid record is rejected, and --files needs every node upgraded", async () => {
   const cluster = await NodeCluster.start(2);
   const large = { ...RECORD, excludes: ["x".repeat(LIMITS.mountRecordBytesMax)] };
@@ -200,6 +215,13 @@ Deno.test("the record moves with each database of a fleet", async () => {
   const acquire = (request: MountRequest) => fleet.finish(fleet.service("b").acquireMount(request, CALL_MS));
   await fleet.finish(mover.move("shop", a!, () => {}));
   await rejects(acquire(PLAIN), RECORDED);
+  // This cluster must not take the database that has moved for a dropped one.
+  await fleet.finish(fleet.service("a").dropDatabase("files", CALL_MS));
+  await rejects(
+    fleet.finish(fleet.service("a").acquireMount(mountRequest("web2", "files"), CALL_MS)),
+    RECORDED,
+  );
+  await fleet.execute("a", "files", "CREATE TABLE t (x)");
   await fleet.finish(mover.move("files", a!, () => {}));
   await rejects(acquire(directoryRequest("web2", CHANGED)), RECORDED);
   await acquire(directoryRequest("web2"));

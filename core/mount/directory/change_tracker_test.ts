@@ -25,6 +25,15 @@ Deno.test("a change is sent soon without a sync, and writers wait for a large ba
     strictEqual(a.directory.flush(), undefined);
   }));
 
+Deno.test("a sync waits for a batch that is already in flight, and fails with it", () =>
+  withMachines(async (a, _, { client }) => {
+    const files = await a.mount();
+    await client.setQuota("files", { sizeBytes: 100_000 });
+    await files.put("file", "x".repeat(200_000));
+    const syncs = [files.guard.sync(), files.guard.sync()];
+    await Promise.all(syncs.map((sync) => rejects(Promise.resolve(sync), { reason: "no space" })));
+  }));
+
 Deno.test("large excluded files are sent in several batches before they get a replicated name", () =>
   withMachines(async (a, b, { client }) => {
     const files = await a.mount();

@@ -1,6 +1,7 @@
 import { deepStrictEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
 import { ManualRuntime } from "../../tests/support/manual_runtime.ts";
 import { answer, failure } from "../../tests/support/scripted_node.ts";
+import { CallTrace } from "./calls/call_trace.ts";
 import type { CallReport } from "./call_reports.ts";
 import { Client } from "./client.ts";
 import { local } from "./procedures/local/local.ts";
@@ -94,4 +95,22 @@ Deno.test("an error's stack names the function that made the call, even if it di
     equal(error.stack.split("\n")[0], `WalraftError: ${error.message}`);
   }
   db.close();
+});
+
+Deno.test("an awaited call's error names the application's line, even beyond the budget for stacks", async () => {
+  const fetch = () => Promise.resolve(Response.json({ error: { code: "sql_error" } }, { status: 400 }));
+  const db = new Client("a", { fetch, discover: false }).database("main");
+  const calls = [
+    () => db.first("SELECT 1"),
+    () => db.run("DELETE FROM t"),
+    () => db.batch(["SELECT 1"]),
+    () => db.module("a").b!(),
+    () => db.query("SELECT ?", [NaN]),
+    () => db.query("SELECT 1", [], { timeoutMs: 700_000 }),
+  ];
+  const applicationFunction = async (call: () => Promise<unknown>) => void await call();
+  for (const call of calls) {
+    for (let count = 0; count <= 1_000; count++) new CallTrace(true);
+    await rejects(applicationFunction(call), ({ stack }: Error) => stack!.includes("applicationFunction"));
+  }
 });

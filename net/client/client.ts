@@ -75,7 +75,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /**
    * The timeout for a single attempt, in milliseconds. Defaults to the call's remaining time. The client
-   * detects unresponsive nodes even if this option is not set, but not a single connection that a gateway dropped.
+   * detects unresponsive nodes even if this option is not set, but not an HTTP connection that a gateway dropped.
    */
   readonly attemptTimeoutMs?: number;
   /**

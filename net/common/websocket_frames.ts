@@ -111,6 +111,11 @@ export class FrameReader {
     this.#options = options;
   }
 
+  /** The size of the incomplete message. */
+  get heldBytes(): number {
+    return this.#held.length + (this.#fragments?.length ?? 0);
+  }
+
   /** @throws InvalidMessage */
   push(chunk: Uint8Array): void {
     let at = 0;

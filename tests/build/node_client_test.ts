@@ -1,38 +1,10 @@
-/** Runs the programs in `node_client/` with the installed package, because its fastest transport needs Node.js. */
-import { ok } from "node:assert/strict";
-import { cpSync } from "node:fs";
-import { isMissing } from "../support/installed_program.ts";
-import { sharedDirectory } from "../support/shared_directory.ts";
-import { sharedPackage } from "./shared_builds.ts";
+/** Runs `node_client/transports.mjs` with the installed package, because the pool transport needs Node.js. */
+import { isNodeMissing, nodeProject, run } from "./node_project.ts";
 
-const PACKAGES = ["undici@6.24.1", "@opentelemetry/api@1.9.0", "@opentelemetry/sdk-trace-node@2.0.1"];
-const GUIDE = new URL("../../docs/typescript.md", import.meta.url);
-
-async function run(cwd: string, program: string, ...args: string[]): Promise<void> {
-  const { success, stdout, stderr } = await new Deno.Command(program, { args, cwd }).output();
-  ok(success, new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr));
-}
-
-async function createProject(directory: string): Promise<void> {
-  cpSync(`${import.meta.dirname}/node_client`, directory, { recursive: true });
-  await Deno.writeTextFile(`${directory}/package.json`, '{ "type": "module" }');
-  await Deno.writeTextFile(
-    `${directory}/tracing.js`,
-    /\/\/ tracing\.js[^`]*/.exec(await Deno.readTextFile(GUIDE))![0],
-  );
-  await run(directory, "npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", ...PACKAGES);
-  const installed = `${directory}/node_modules/walraft`;
-  await Deno.mkdir(installed);
-  await run(installed, "tar", "-xzf", await sharedPackage(), "--strip-components=1");
-}
-
-for (const node of ["node", "node-newest"]) {
-  const ignore = await isMissing(node, { command: ".ci/install DIRECTORY", version: /^v/ });
+for (const node of ["node", "node-newest"] as const) {
   Deno.test(
     `both transports handle faults, proxies, mocks and tracing alike (${node})`,
-    { ignore },
-    async () => {
-      await run(await sharedDirectory("node-client", createProject), node, "transports.mjs");
-    },
+    { ignore: await isNodeMissing(node) },
+    async () => await run(await nodeProject(), node, "transports.mjs"),
   );
 }

@@ -1,12 +1,64 @@
 /** Call sockets without a network. Both ends are the real ones. */
+import { Buffer } from "node:buffer";
 import { setImmediate } from "node:timers";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { Runtime } from "../../net/client/calls/runtime.ts";
 import { CallSocket, type Wire } from "../../net/client/calls/socket/call_socket.ts";
 import type { CallSockets } from "../../net/client/calls/socket/node_sockets.ts";
+import {
+  CALL_LIMITS,
+  ENTRY_HEAD_BYTES,
+  readEntries,
+  writeEntryHead,
+} from "../../net/common/call_messages.ts";
+import { FrameReader, Opcode } from "../../net/common/websocket_frames.ts";
 import { ServedSocket, type ServedSocketDeps } from "../../net/server/http/call_socket/served_socket.ts";
 import type { HttpRequest, HttpResponse } from "../../net/server/http/http_message.ts";
 import { HttpMetrics } from "../../net/server/http/metrics.ts";
+import type { SeededRandom } from "./seeded_random.ts";
+
+/** An entry's kind, ID, detail and payload. */
+export type PlainEntry = readonly [kind: number, id: number, detail?: number, payload?: string | Uint8Array];
+
+export function messageOf(...entries: readonly PlainEntry[]): Uint8Array {
+  return Buffer.concat(entries.map(([kind, id, detail = 0, payload = ""]) => {
+    const bytes = Buffer.concat([new Uint8Array(ENTRY_HEAD_BYTES), Buffer.from(payload)]);
+    writeEntryHead(bytes, { kind, id, detail, start: ENTRY_HEAD_BYTES, end: bytes.length });
+    return bytes;
+  }));
+}
+
+/** Collects the entries and control frames of a byte stream. */
+export class EntryLog {
+  readonly entries: [kind: number, id: number, detail: number, payload: string][] = [];
+  readonly controls: [opcode: number, ...payload: number[]][] = [];
+  messageCount = 0;
+  readonly #frames: FrameReader;
+
+  constructor(isMasked: boolean) {
+    const onMessage = (opcode: number, message: Uint8Array): void => {
+      if (opcode !== Opcode.binary) return void this.controls.push([opcode, ...message]);
+      this.messageCount++;
+      for (const { kind, id, detail, start, end } of readEntries(message)) {
+        this.entries.push([kind, id, detail, new TextDecoder().decode(message.subarray(start, end))]);
+      }
+    };
+    this.#frames = new FrameReader({ isMasked, messageBytesMax: CALL_LIMITS.messageBytesMax, onMessage });
+  }
+
+  push(bytes: Uint8Array): void {
+    this.#frames.push(new Uint8Array(bytes));
+  }
+}
+
+/** Returns a copy with a few bytes changed, and sometimes cut short. */
+export function mutated(bytes: Uint8Array, random: SeededRandom): Uint8Array {
+  const copy = new Uint8Array(bytes);
+  for (let count = random.integer(1, 3); count > 0; count--) {
+    copy[random.integer(0, copy.length - 1)] = random.pick([0, 1, 7, 32, 126, 127, 255, random.word()]);
+  }
+  return random.chance(0.2) ? copy.subarray(0, random.integer(0, copy.length)) : copy;
+}
 
 /** The node's end of a connection, whose input and output the test controls. */
 export class MemoryConnection {
@@ -96,7 +148,6 @@ export function socketPair(
 export class MemorySockets implements CallSockets {
   readonly #runtime: () => Timers & Pick<Runtime, "fetch">;
   readonly #sockets = new Map<string, CallSocket>();
-  callCount = 0;
 
   constructor(runtime: () => Timers & Pick<Runtime, "fetch">) {
     this.#runtime = runtime;
@@ -120,7 +171,6 @@ export class MemorySockets implements CallSockets {
   }
 
   async #fetch(url: string, { path, query, headers, body, signal }: HttpRequest): Promise<HttpResponse> {
-    this.callCount++;
     const controller = new AbortController();
     signal.addEventListener("abort", () => controller.abort());
     const response = await this.#runtime().fetch(url + path + (query === "" ? "" : `?${query}`), {

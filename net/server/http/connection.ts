@@ -123,13 +123,15 @@ export class HttpConnection implements ServedConnection {
 
   expire(nowMs: Milliseconds): void {
     this.io.expire(nowMs);
+    // By now the listener is closed, so a client that leaves its socket cannot be accepted and then reset.
+    if (this.#isDraining) this.#socket?.drain();
     this.#socket?.expire(nowMs);
   }
 
-  /** Closes immediately if no request is in progress, and otherwise after the response. */
+  /** Closes immediately if no request is in progress, and otherwise after the response. For a call socket, see `expire`. */
   drain(): void {
     this.#isDraining = true;
-    if (this.#socket !== undefined) return this.#socket.drain();
+    if (this.#socket !== undefined) return;
     if (this.io.phase === "idle" || this.io.phase === "lingering" || this.#isUpgraded) this.io.close();
   }
 
@@ -195,7 +197,6 @@ export class HttpConnection implements ServedConnection {
       clock,
       metrics,
     });
-    if (this.#isDraining) socket.drain();
     await socket.run().catch((error) => this.#deps.onFailure(error));
     return false;
   }

@@ -176,7 +176,7 @@ export class CallSocket {
     }
   }
 
-  /** A stopping node also closes its idle HTTP connections. The pool must notice that before it gets the call. */
+  /** If the node died, the HTTP pool must notice that its idle connections are dead before it gets the call. */
   #giveBack(id: number): void {
     const waiter = this.#remove(id);
     if (waiter === undefined) return;

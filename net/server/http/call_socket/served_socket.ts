@@ -5,6 +5,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
 import { CALL_LIMITS, EntryKind, readEntries } from "../../../common/call_messages.ts";
 import { CallTable } from "../../../common/call_table.ts";
@@ -55,6 +56,8 @@ export class ServedSocket {
   /** After `closing`, no call starts. After `ended`, nothing but the Close frame is sent. */
   #state: "open" | "closing" | "ended" = "open";
   #lastStartedId = 0;
+  /** The part of the node's budget for requests that an incomplete message takes. */
+  #incompleteBytes = 0;
   /** The next control frame. Only the latest ping needs a pong. */
   #control: Uint8Array | undefined;
   #writing: Promise<void> | undefined;
@@ -78,6 +81,7 @@ export class ServedSocket {
     try {
       await this.#readAll();
     } finally {
+      this.#holdIncomplete(0);
       this.#end("normal");
       await this.#writing;
     }
@@ -103,30 +107,40 @@ export class ServedSocket {
       messageBytesMax: CALL_LIMITS.messageBytesMax,
       onMessage: (opcode, payload) => this.#onFrame(opcode, payload),
     });
-    let turnBytes = 0;
-    let isValid = true;
-    // Reading continues after the Close frame. Closing with unread input could destroy the last responses.
-    for (let chunk; (chunk = await this.#connection.read()) !== null;) {
-      try {
-        if (isValid) frames.push(chunk);
-      } catch (error) {
-        if (!(error instanceof InvalidMessage)) throw error;
-        isValid = false;
-        this.#end("invalid");
-      }
+    for (let chunk, turnBytes = 0; (chunk = await this.#connection.read()) !== null;) {
+      // Later input is discarded. Closing with unread input could destroy the last responses.
+      if (this.#state !== "ended") this.#receive(frames, chunk);
       while (this.#responses.shortBytes > UNSENT_BYTES_MAX) await this.#writing;
       turnBytes += chunk.length;
       if (turnBytes >= TURN_BYTES.read) turnBytes = await setImmediate(0);
     }
   }
 
+  #receive(frames: FrameReader, chunk: Uint8Array): void {
+    try {
+      frames.push(chunk);
+    } catch (error) {
+      if (!(error instanceof InvalidMessage)) throw error;
+      this.#end("invalid");
+    }
+    this.#holdIncomplete(frames.heldBytes);
+    const { bytes, bytesMax } = this.#deps.metrics.memory.requests;
+    if (frames.heldBytes > LIMITS.connectionBufferBytes && bytes > bytesMax) this.drain();
+  }
+
+  #holdIncomplete(bytes: number): void {
+    this.#deps.metrics.memory.requests.bytes += bytes - this.#incompleteBytes;
+    this.#incompleteBytes = bytes;
+  }
+
   #onFrame(opcode: number, payload: Uint8Array): void {
-    if (opcode === Opcode.close) {
-      this.#end("normal");
-      void Promise.resolve(this.#writing).then(() => this.#connection.close());
-    } else if (this.#state === "ended") return;
-    else if (opcode === Opcode.binary) this.#onMessage(payload);
+    if (this.#state === "ended") return;
+    if (opcode === Opcode.binary) this.#onMessage(payload);
     else if (opcode === Opcode.ping) this.#sendControl(frameOf(Opcode.pong, payload));
+    else if (opcode === Opcode.close) {
+      this.#end("normal");
+      void this.#writing?.then(() => this.#connection.close());
+    }
   }
 
   #onMessage(message: Uint8Array): void {

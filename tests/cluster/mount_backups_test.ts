@@ -53,6 +53,8 @@ Deno.test("a writing mount is backed up and rolled back at one log index, and a 
   const writing = (async () => {
     while (isWriting) for (const file of [files, shop]) await file.commit(INSERT).then(() => file.renew());
   })();
+  // After a failed assertion, the node stops, and this error would hide that one.
+  writing.catch(() => {});
   let timeMs = 0;
   for (const [name, secret] of Object.entries({ first: TOKEN, limited: token, admin: TOKEN })) {
     timeMs = Date.now();

@@ -1,6 +1,7 @@
 import { deepStrictEqual, equal, rejects } from "node:assert/strict";
 import { Mover } from "../../../net/cli/fleet/mover.ts";
 import { peersOf } from "../../../net/cli/fleet/peers.ts";
+import { releaseCopies } from "../../../net/cli/fleet/release_copies.ts";
 import { CapturedOutput } from "../../../tests/support/captured_context.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import {
@@ -216,6 +217,7 @@ Deno.test("the record moves with each database of a fleet", async () => {
   await fleet.finish(mover.move("shop", a!, () => {}));
   await rejects(acquire(PLAIN), RECORDED);
   // This cluster must not take the database that has moved for a dropped one.
+  await fleet.finish(releaseCopies([a!], [a!, b!], () => true, { signal }));
   await fleet.finish(fleet.service("a").dropDatabase("files", CALL_MS));
   await rejects(
     fleet.finish(fleet.service("a").acquireMount(mountRequest("web2", "files"), CALL_MS)),

@@ -106,9 +106,10 @@ Deno.test("Extraction leaves no corrupt or unfinished file", () => {
     row("file", "large", { size: 9 }),
     chunk(0, "a".repeat(CHUNK_BYTES + 1)),
     row("file", "size", { size: -1 }),
+    row("file", "huge", { size: 2 ** 60 }),
     row("symlink", "target", { target: "a\0" }),
   );
-  deepStrictEqual(Object.values(skipped).map((reason) => reason.endsWith("is corrupt")), Array(5).fill(true));
+  deepStrictEqual(Object.values(skipped).map((reason) => reason.endsWith("is corrupt")), Array(6).fill(true));
   {
     using extraction = new Extraction(directory.path, () => {});
     extraction.onFile(row("file", "unfinished"));

@@ -151,6 +151,11 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     }
     await owner.logged(/file: it was changed underneath the mount/);
     strictEqual(await owner.stop(), 0);
+    if (Deno.uid() === 0) {
+      await script(owner.directory, "chown 65534 .walraft");
+      await rejects(walraft(cluster, "files", "upload", "under"), /belongs to user 65534.*sudo -u/);
+      await script(owner.directory, "chown 0 .walraft");
+    }
     match(await walraft(cluster, "files", "upload", "under"), /changed: file/);
 
     const redirected = ["sh", "-c", 'exec "$@" > "$0/output"', owner.directory, ...MOUNT_LAUNCHER];

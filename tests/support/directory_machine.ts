@@ -111,11 +111,12 @@ export class DirectoryMachine {
     await this.lease?.release();
   }
 
-  async upload(mayDelete = false) {
+  async upload(mayDelete = false, hasOwnOptions = true) {
     const state = new DirectoryState(this.record, this.#newPorts());
     try {
       return await uploadLocalChanges(state, await this.#acquire(true), {
         mayDelete,
+        hasOwnOptions,
         importNamed: this.importNamed,
       });
     } finally {

@@ -70,14 +70,14 @@ export const PROTOCOL_LIMITS = {
   mountPartBytesMax: 1 * MIB,
   /** Maximum time between two parts of a transaction of `walraft mount`. An unfinished transaction prevents Raft log compaction. */
   mountPartPauseMsMax: 60_000,
-  /** Maximum size of a file that `walraft mount --files` replicates. A standby needs about an hour to download it. */
-  mountFileBytesMax: 64 * 1024 * MIB,
+  /** Maximum size of a file that `walraft mount --files` replicates. Shortening it is one transaction, which needs up to 1/64 of its size in memory. */
+  mountFileBytesMax: 16 * 1024 * MIB,
   /** Maximum length of a path that `walraft mount --files` replicates, as in Linux's system calls. */
   mountPathBytesMax: 4_095,
   /** Maximum number of files, directories and links that `walraft mount --files` replicates. Each takes about 1 KiB of the mount's memory. */
   mountPathsMax: 500_000,
   /** Maximum number of replicated paths that one rename or upload changes. The mount cannot renew its lease while it reads them. */
-  mountChangedPathsMax: 50_000,
+  mountChangedPathsMax: 10_000,
   /** Time without a renewal after which `walraft mount` loses its databases. It outlasts an election, and bounds the time of a takeover. */
   mountLeaseMs: 10_000,
   /** Maximum number of databases per `walraft mount`, all of which are checked before the lease begins. */

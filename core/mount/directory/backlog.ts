@@ -44,6 +44,7 @@ export class Backlog {
       else if (!chunks.has(number)) this.#grow(CHUNK_BYTES);
       chunks.add(number);
     }
+    entry.written ||= entry.stamp;
     entry.stamp = "";
     return change;
   }

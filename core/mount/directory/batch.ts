@@ -56,7 +56,7 @@ export class Batch {
     // Opening a file without read permission changes its stamp, so that comes first.
     using file = this.#openIfNeeded(entry, change, path);
     const status = file?.status() ?? this.#copy.disk.status(path);
-    if (status?.identity !== entry.identity) {
+    if (status?.identity !== entry.identity || entry.wasBypassed(status)) {
       if (entry.paths.length > 0) throw new ChangedUnderneath(path);
       entry.source = undefined;
       return;

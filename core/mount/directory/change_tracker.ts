@@ -14,7 +14,7 @@ import { BACKLOG_BYTES, type Shipper } from "./shipper.ts";
 import { parentOf, type Path, textOfPath, TOP, typeOf } from "./stored_format.ts";
 import type { LocalEntry, TrackedTree } from "./tracked_tree.ts";
 import { Turns } from "./turns.ts";
-import type { Entry, WorkingCopy } from "./working_copy.ts";
+import { type Entry, stampOf, type WorkingCopy } from "./working_copy.ts";
 
 /** While batches fail, the writes from shared mappings are accepted up to this backlog. Their loss would be silent. */
 const MAPPED_BACKLOG_BYTES = 32 * 1024 * 1024;
@@ -59,7 +59,11 @@ export class ChangeTracker implements ChangeGuard {
     requireFileSize(entry.paths[0] ?? TOP, at + length);
     // The write may fail halfway.
     this.#shipper.backlog.touch(entry, at, length);
-    work();
+    try {
+      work();
+    } finally {
+      entry.written = stampOf(file.status());
+    }
     return this.#shipper.pace();
   }
 
@@ -68,30 +72,39 @@ export class ChangeTracker implements ChangeGuard {
     if (entry === undefined) return work();
     if (size !== undefined) requireFileSize(entry.paths[0] ?? TOP, size);
     const oldSize = size === undefined ? 0 : file.status().size;
+    const isShrinking = size !== undefined && size < oldSize;
+    if (!isShrinking) this.#requireBacklogSpace();
     this.#shipper.backlog.touch(entry);
     try {
       work();
     } finally {
       // The size may have changed although another part of the change failed.
-      const newSize = oldSize === 0 ? 0 : file.status().size;
-      if (newSize < oldSize) this.#tree.truncate(entry, newSize);
+      const status = file.status();
+      entry.written = stampOf(status);
+      if (status.size < oldSize) this.#tree.truncate(entry, status.size);
     }
-    return size !== undefined && size < oldSize ? this.#afterFreeing() : this.#shipper.pace();
+    return isShrinking ? this.#afterFreeing() : this.#shipper.pace();
   }
 
   create<T>(path: Path, isDirectory: boolean, work: () => T): MaybePromise<T> {
-    if (this.#copy.exclusions.has(path, isDirectory)) return work();
-    this.#shipper.requireHealthy();
-    this.#requireNameable(path);
-    requirePathCount(this.#copy.byPath.size + 1);
+    const { disk, exclusions } = this.#copy;
+    const isExcluded = exclusions.has(path, isDirectory);
+    if (!isExcluded) {
+      this.#shipper.requireHealthy();
+      this.#requireNameable(path);
+      requirePathCount(this.#copy.byPath.size + 1);
+    }
+    const existed = disk.status(path) !== undefined;
+    let result: T;
     try {
-      const result = work();
-      return andThen(this.#shipper.pace(), () => result);
+      result = work();
     } finally {
       // The file may exist although a later part of the work failed.
-      const status = this.#copy.byPath.has(path) ? undefined : this.#copy.disk.status(path);
-      if (typeOf(status) !== undefined) this.#changeNames([], [[path, status!]]);
+      const status = existed ? undefined : disk.status(path);
+      if (status !== undefined) this.#noteReuse(status);
+      if (!isExcluded && typeOf(status) !== undefined) this.#changeNames([], [[path, status!]]);
     }
+    return isExcluded ? result : andThen(this.#shipper.pace(), () => result);
   }
 
   remove(path: Path, work: () => void): MaybePromise<void> {
@@ -145,6 +158,7 @@ export class ChangeTracker implements ChangeGuard {
 
   /** Checks a rename or a link, and runs it. Content that thereby stops being excluded is sent first if it is large. */
   #move<T>(plan: () => Move[], run: (moves: readonly Move[]) => T, attempts = 0): MaybePromise<T> {
+    this.#requireBacklogSpace();
     const moves = plan();
     const arriving = this.#checkMoves(moves);
     const unsent = arriving.filter(({ status }) => this.#tree.entryOf(status.identity) === undefined);
@@ -238,6 +252,20 @@ export class ChangeTracker implements ChangeGuard {
     return attempt(() => this.#shipper.flush(), () => {}, () => {});
   }
 
+  /** While batches fail, nothing waits for the backlog, and each attempt reads all of it in one turn. */
+  #requireBacklogSpace(): void {
+    if (this.#shipper.backlog.files.size >= LIMITS.mountChangedPathsMax) this.#shipper.requireHealthy();
+  }
+
+  /** A new file has another's identity only if that one was deleted underneath the mount. The cluster keeps it. */
+  #noteReuse({ identity }: LocalStatus): void {
+    const deleted = this.#tree.detach(identity)?.paths[0];
+    if (deleted === undefined) return;
+    this.#ports.report(
+      `Warning: ${textOfPath(deleted)} was deleted underneath the mount, and remains in the cluster`,
+    );
+  }
+
   #requireNameable(path: Path): void {
     requirePathLength(path);
     const parent = parentOf(path);
@@ -248,7 +276,7 @@ export class ChangeTracker implements ChangeGuard {
   #checkedEntry(file: GuardedFile): Entry | undefined {
     const entry = this.#tree.entryOf(file.identity);
     if (entry !== undefined) {
-      if (entry.stamp !== "" && entry.type !== "directory") this.#requireUnchanged(entry, file.status());
+      this.#requireUnchanged(entry, file.status());
       return entry;
     }
     const path = file.path();
@@ -261,8 +289,7 @@ export class ChangeTracker implements ChangeGuard {
   }
 
   #requireUnchanged(entry: Entry, status: LocalStatus): void {
-    if (entry.stamp === "" || entry.resembles(status)) return;
-    throw this.#underneath(entry.paths[0] ?? entry.source!, "changed");
+    if (entry.wasBypassed(status)) throw this.#underneath(entry.paths[0] ?? entry.source!, "changed");
   }
 
   #underneath(path: Path, verb: "created" | "changed"): Refused {

@@ -163,3 +163,25 @@ Deno.test("a symbolic link that leaves the directory causes a warning when it ap
     await b.mount();
     match(b.log, /replicated: back, near, up\./);
   }));
+
+Deno.test("a change underneath a file that is being written is not acknowledged", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    await files.put("busy", "1");
+    await a.unmounted.write("busy", 1, BYTE);
+    await rejects(files.write("busy", 0, BYTE), { reason: "changed underneath" });
+    await rejects(async () => await files.guard.sync(), /busy was changed underneath/);
+  }));
+
+Deno.test("a file that was deleted underneath the mount is not confused with the next one", () =>
+  withMachines(async (a, b) => {
+    const files = await a.mount();
+    for (const path of ["one", "two"]) await files.put(path, path);
+    await files.guard.sync();
+    for (const path of ["one", "two"]) await a.unmounted.remove(path);
+    for (const path of ["new", "a.log", "two"]) await files.put(path, "later");
+    await a.stop();
+    match(a.log, /one was deleted underneath.*\n.*two was deleted underneath/);
+    await b.mount();
+    deepStrictEqual(["one", "two", "new"].map((path) => b.disk.text(path)), ["one", "later", "later"]);
+  }));

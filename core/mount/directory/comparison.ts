@@ -7,7 +7,7 @@ import type { Turns } from "./turns.ts";
 import { Entry, type LocalChanges, type WorkingCopy } from "./working_copy.ts";
 
 /** No row has this inode, so a follower replaces such an entry's file. */
-const NO_INODE = 0;
+export const NO_INODE = 0;
 
 export interface Comparison {
   /** Every path in the cluster. */
@@ -32,6 +32,11 @@ export async function compare(
   doubtsStamps = false,
 ): Promise<Comparison> {
   const scanned = await copy.scan(turns);
+  // A new change time alone is no edit. It also comes from `chown -R` to the same owner, or from a new hard link.
+  const restamped: LocalChanges = new Map(
+    scanned.entries().filter(([path, status]) => copy.byPath.get(path)?.resembles(status)),
+  );
+  for (const path of restamped.keys()) scanned.delete(path);
   const known = await tree.listAll().catch((error) =>
     error instanceof Diverged ? undefined : Promise.reject(error)
   );
@@ -39,10 +44,12 @@ export async function compare(
   const changes = known === undefined ? await copy.scan(turns) : scanned;
   const listing = known ?? await tree.listAll();
 
-  const stamped = doubtsStamps ? claimsOfStamps(copy, listing, changes) : [];
-  for (const path of await differingFiles(stamped, copy.disk, tree, turns)) {
+  const isDoubted = (path: Path): boolean => !changes.has(path) && (doubtsStamps || restamped.has(path));
+  const claims = doubtsStamps || restamped.size > 0 ? claimsOfStamps(copy, listing, isDoubted) : [];
+  for (const path of await differingFiles(claims, copy.disk, tree, turns)) {
     for (const name of copy.byPath.get(path)!.paths) changes.set(name, copy.disk.status(name));
   }
+  for (const [path, status] of restamped) if (!changes.has(path)) copy.byPath.get(path)?.accept(status!);
   const retouched = await adoptEqualFiles(copy, tree, turns, listing, changes);
   const edits = [...changes.keys()].filter((path) =>
     scanned.has(path) && !isHarmless(path, copy, listing, changes)
@@ -56,14 +63,14 @@ function isHarmless(path: Path, copy: WorkingCopy, { rows }: Listing, changes: L
     typeOf(rows.get(path)) === "directory";
 }
 
-/** After a power loss, a file may have its old stamp with new content, or the reverse. */
-function claimsOfStamps(copy: WorkingCopy, { rows }: Listing, changes: LocalChanges): Claim[] {
+/** A file may have its old times with new content, as after a power loss, or the reverse. */
+function claimsOfStamps(copy: WorkingCopy, { rows }: Listing, isDoubted: (path: Path) => boolean): Claim[] {
   const truncations = new Map<number, number>();
   for (const row of rows.values()) truncations.set(row!.inode, row!.truncated);
   return copy.entries()
     // A file that the cluster has deleted or truncated is replaced in any case.
     .filter(({ type, inode, version }) => type === "file" && (truncations.get(inode) ?? Infinity) <= version)
-    .map(({ paths, inode, version }) => ({ path: paths.find((path) => !changes.has(path)), inode, version }))
+    .map(({ paths, inode, version }) => ({ path: paths.find(isDoubted), inode, version }))
     .filter((claim): claim is Claim => claim.path !== undefined)
     .toArray();
 }

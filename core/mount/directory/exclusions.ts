@@ -6,7 +6,7 @@ import { parentOf, type Path, pathOfText, textOfPath, TOP } from "./stored_forma
 export const PRIVATE: Path = ".walraft";
 
 /** SQLite's side files share their database's fate, because neither is usable without the other. */
-const SIDE_SUFFIX = /-(journal|wal|shm)$/;
+export const SIDE_SUFFIX = /-(journal|wal|shm)$/;
 /** What a mount appends to a named database's path for the local files that belong to it. */
 const NAMED_SUFFIXES = ["", ".before-walraft", ".walraft-importing", "-journal.stray", "-wal.stray"];
 /** The library remembers every path that it has tested, so it is replaced after this many. */

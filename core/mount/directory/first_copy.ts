@@ -24,12 +24,18 @@ export async function decideStart(
   // A first mount completes its files before it writes anything else, so this order cannot mistake it for an old one.
   const written = await writtenDatabases(state);
   const head = await state.tree.head();
-  if (head?.isComplete) return "follow";
+  const upload = ports.commandTo("upload");
+  if (head?.isComplete) {
+    if (!hasNamedImport) return "follow";
+    throw new DirectoryError(
+      `${database} already has an application's files, so --import cannot add a local database. Move that ` +
+        `database away, or if it is the current one, stop every mount, and run: ${upload}`,
+    );
+  }
   if (head !== undefined && manifest.wasImporting) {
     if (imports || written.length === 0 && localFiles(state).length === 0) return "upload";
     throw new DirectoryError("its import was interrupted; run the command again with --import");
   }
-  const upload = ports.commandTo("upload");
   if (state.copy.position.version > 0) {
     throw new DirectoryError(
       `${database} is missing or incomplete, but it had this directory's files. Check --url, or restore it. ` +

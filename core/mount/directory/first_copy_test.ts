@@ -49,7 +49,8 @@ Deno.test("no machine starts from an interrupted import, which only its own mach
     await a.mount(options);
     await a.sleep(500);
     await a.stop();
-    await rejects(b.mount(options), /changes that the cluster lacks \(added: key\)/);
+    await rejects(b.mount(options), /--import cannot add a local database/);
+    await rejects(b.mount(IMPORT), /changes that the cluster lacks \(added: key\)/);
     deepStrictEqual((await client.database("files").query("SELECT count(*) AS n FROM chunks")).rows, [{
       n: 1,
     }]);

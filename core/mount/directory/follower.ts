@@ -48,6 +48,7 @@ export class Follower {
           await this.#update(listing, this.#outdated(listing, listing.rows.keys()));
           return listing.head;
         }
+        this.version = undefined;
         const comparison = await compare(this.#copy, this.#tree, this.#turns);
         check(comparison.listing.head);
         await this.apply(comparison, "set aside");

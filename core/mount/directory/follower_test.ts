@@ -47,10 +47,13 @@ Deno.test("a standby downloads only changed chunks, and keeps renamed files", ()
     await files.guard.sync();
     await b.follow();
     strictEqual(b.disk.text("moved/large"), a.disk.text("moved/large"));
+    for (const size of [5, 3 * CHUNK_BYTES]) await files.truncate("moved/large", size);
+    await b.follow();
+    strictEqual(b.disk.text("moved/large"), a.disk.text("moved/large"));
     await files.put("moved/large", "");
     await b.follow();
     strictEqual(b.disk.status("moved")!.modifiedNs, a.disk.status("moved")!.modifiedNs);
-    deepStrictEqual([b.downloaded - LARGE.length, b.kept], [CHUNK_BYTES, { "dir/own.log": "log" }]);
+    deepStrictEqual([b.downloaded - LARGE.length, b.kept], [2 * CHUNK_BYTES, { "dir/own.log": "log" }]);
     deepStrictEqual([b.directory.request.position, b.directory.request.setAside], [
       a.lease!.report!().position,
       1,
@@ -68,7 +71,7 @@ Deno.test("a crash's leftovers are set aside and reported, and after a power los
     await files.remove("removed");
     await a.crash();
     await a.mount();
-    match(a.log, /moved local files .*set-aside.*: added, changed\..*set-aside has 2/s);
+    match(a.log, /moved local files .*set-aside.*: added, changed\..*set-aside has files/s);
     deepStrictEqual(a.kept, { added: "new", changed: "new" });
     deepStrictEqual(["changed", "removed"].map((path) => a.disk.text(path)), ["old", "old"]);
 

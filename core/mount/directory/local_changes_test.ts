@@ -69,15 +69,14 @@ Deno.test("an upload never replaces what another owner changed, and set-aside ke
     match(await a.setAside(), /no local changes/);
   }));
 
-Deno.test("an upload is rejected after a power loss or a rollback, which set local files aside", () =>
+Deno.test("an upload is rejected after a crash or a rollback, which set local files aside", () =>
   withMachines(async (a, _, { client }) => {
     await run(a, fill);
     await client.database("files").branch("earlier");
     await (await a.mount()).put("late", "late");
     await a.directory.flush();
     await a.crash();
-    a.disk.bootId = "rebooted";
-    await rejects(a.upload(), /machine stopped while it was mounted/);
+    await rejects(a.upload(), /did not stop cleanly/);
     await a.setAside();
     strictEqual(await a.upload(), "There were no local changes");
     await client.database("files").rollback({ to: "earlier" });
@@ -159,3 +158,70 @@ Deno.test("random local changes are either uploaded whole or set aside, while an
     });
   }
 });
+
+Deno.test("the half-downloaded files of an interrupted set-aside are never uploaded", () =>
+  withMachines(async (a) => {
+    await run(a, fill);
+    await a.unmounted.remove("key");
+    a.beforeQuery = (sql) => sql.includes(" data AS data") && Promise.reject(new Error("interrupted"));
+    await rejects(a.setAside(), /interrupted/);
+    a.beforeQuery = () => {};
+    await rejects(a.upload(), /did not stop cleanly/);
+    await a.mount();
+    strictEqual(a.disk.text("key"), "key");
+  }));
+
+Deno.test("new options remove only the files that this directory has, and only after their import", () =>
+  withMachines(async (a, b, { client }) => {
+    await run(a, (files) => fill(files).then(() => files.put("key-wal", "")));
+    await run(b, (files) => files.put("key", "newer").then(() => files.put("dir/two", "")));
+    const changed = { database: "files", excludes: ["/dir"], named: [{ path: "key", database: "key" }] };
+    a.record = changed;
+    await rejects(a.upload(true), /also changed dir\/two, key,/);
+    a.record = FILES_RECORD;
+    await a.setAside();
+    a.record = changed;
+    for (const path of ["key-wal", "dir/two"]) await a.unmounted.remove(path);
+    await rejects(a.upload(), /deleted locally \(dir\/two\)/);
+    a.importNamed = () => Promise.reject(new Error("interrupted"));
+    await rejects(a.upload(true), /interrupted/);
+    strictEqual((await client.database("files").query("SELECT * FROM files")).rows.length, 6);
+    a.importNamed = () => Promise.resolve();
+    await a.upload(true);
+    await rejects(b.upload(true, false), /Use the same options/);
+  }));
+
+Deno.test("a new change time alone is no edit, unless the content differs", () =>
+  withMachines(async (a, b) => {
+    await run(a, fill);
+    await run(
+      b,
+      (files) => files.put("key", "newer").then(() => files.write("dir/one", 0, Uint8Array.of(65))),
+    );
+    const { modifiedNs } = a.disk.status("config")!;
+    await a.unmounted.write("config", 0, Uint8Array.of(65));
+    await a.unmounted.change("config", { modifiedNs });
+    for (const path of ["key", "dir/one"]) await a.unmounted.change(path, {});
+    await rejects(a.mount(), /\(changed: config\)/);
+    await a.upload();
+    deepStrictEqual(["config", "key", "dir/one"].map((path) => a.disk.text(path)), [
+      "Aonfig",
+      "newer",
+      "Air/one",
+    ]);
+  }));
+
+Deno.test("a standby that is stopped while it compares its files after a rollback starts again", () =>
+  withMachines(async (a, b, { client }) => {
+    await run(a, fill);
+    await client.database("files").branch("earlier");
+    await run(a, (files) => files.put("late", "late"));
+    await b.prepare();
+    await client.database("files").rollback({ to: "earlier" });
+    b.beforeQuery = (sql) => b.signal.aborted = sql.includes("NULL AS data");
+    await b.follow();
+    await b.stop();
+    b.beforeQuery = () => {};
+    await b.mount();
+    deepStrictEqual(b.kept, { late: "late" });
+  }));

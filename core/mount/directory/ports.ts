@@ -1,4 +1,5 @@
 import type { CancelSignal, Clock, Random } from "../../base/ports.ts";
+import type { MountRecord } from "../../service/mounts.ts";
 import type { EngineModule } from "../../sql/engine.ts";
 import type { Attributes, Path } from "./stored_format.ts";
 
@@ -12,7 +13,7 @@ export interface DirectoryPorts {
   readonly signal: Pick<CancelSignal, "aborted">;
   report(message: string): void;
   /** Returns the complete command that handles this directory's local changes, for messages. */
-  commandTo(verb: "upload" | "set-aside"): string;
+  commandTo(verb: "upload" | "set-aside", options?: MountRecord): string;
 }
 
 /** Linearizable reads, which need no lease. */

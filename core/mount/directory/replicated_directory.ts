@@ -22,9 +22,8 @@ export class ReplicatedDirectory {
   readonly #state: DirectoryState;
   readonly #options: ImportOptions;
   #start: Start = "wait";
-  /** Whether local differences count as leftovers, and whether those of earlier runs are gone. */
+  /** Whether local differences would now count as leftovers. */
   #isInUse = false;
-  #isSettled = false;
   /** The standby's current pass. It never rejects. */
   #pass: Promise<void> | undefined;
   #passedMs = -Infinity;
@@ -85,7 +84,7 @@ export class ReplicatedDirectory {
       await manifest.markImporting();
       this.#tracked = await uploadFirstCopy(state, remote, importNamed, onShipped);
       await this.#markInUse();
-      await this.#settle();
+      await manifest.settle();
     } else {
       if ((await copy.scan(state.turns)).size > 0) follower.version = undefined;
       this.#tracked = await state.track(remote, await follower.catchUp(state.requireFollowable), onShipped);
@@ -95,9 +94,8 @@ export class ReplicatedDirectory {
       type === "symlink" && leavesDirectory(copy.disk, path)
     );
     if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
-    const setAsideCount = state.setAside.count();
-    if (setAsideCount > 0) {
-      ports.report(`Warning: .walraft/set-aside has ${setAsideCount} or more files to review`);
+    if (state.setAside.count() > 0) {
+      ports.report("Warning: .walraft/set-aside has files; review and delete them");
     }
     return new ChangeTracker(this.#tracked, ports);
   }
@@ -109,12 +107,11 @@ export class ReplicatedDirectory {
 
   /** Records how this mount has stopped. Call it after the unmount, and after the lease has ended. */
   async close(): Promise<void> {
-    const { manifest } = this.#state;
+    const { manifest, follower } = this.#state;
     await this.#pass;
     if (!this.#isInUse) return manifest.abandon();
-    const hasLeftovers = !this.#isSettled && manifest.lastStop !== "clean" ||
-      this.#tracked?.shipper.isIdle === false;
-    await manifest.close(!hasLeftovers);
+    // An unfinished comparison may have forgotten entries, or have leftovers still to set aside.
+    await manifest.close(this.#tracked?.shipper.isIdle ?? follower.version !== undefined);
   }
 
   async #startFollowing(): Promise<void> {
@@ -130,17 +127,12 @@ export class ReplicatedDirectory {
     }
     await this.#markInUse();
     await follower.apply(comparison, "set aside");
-    await this.#settle();
+    await manifest.settle();
   }
 
   async #markInUse(): Promise<void> {
     await this.#state.manifest.markInUse();
     this.#isInUse = true;
-  }
-
-  async #settle(): Promise<void> {
-    await this.#state.manifest.settle();
-    this.#isSettled = true;
   }
 
   /** Reports each problem when it appears and when it is gone. */

@@ -24,6 +24,14 @@ export class TrackedTree {
     return this.#byIdentity.get(identity);
   }
 
+  /** Stops tracking a file that no longer exists, and returns its entry. Its rows stay as they are. */
+  detach(identity: string): Entry | undefined {
+    const entry = this.entryOf(identity);
+    this.#byIdentity.delete(identity);
+    if (entry !== undefined) entry.identity = "";
+    return entry;
+  }
+
   /** Records a change of names that the disk already has. An added file without an entry is sent whole. */
   changeNames(removed: readonly Path[], added: readonly LocalEntry[]): void {
     const { copy, shipper: { backlog } } = this;

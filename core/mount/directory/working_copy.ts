@@ -22,6 +22,8 @@ export class Entry {
   truncated = 0;
   /** The file's status when the cluster last had all of it, or "" if it has changed since. */
   stamp = "";
+  /** The file's stamp after the owner's last change to it, or "" for a new file. */
+  written = "";
   /** See `LocalStatus`. It is "" until this process has seen the file. */
   identity = "";
   /** Whether the cluster may have chunks of this inode. */
@@ -40,6 +42,12 @@ export class Entry {
   /** Like a comparison of stamps, but it ignores the change time, which a new hard link also sets. */
   resembles(status: LocalStatus | undefined): boolean {
     return status !== undefined && this.stamp.startsWith(visibleStampOf(status));
+  }
+
+  /** Whether a file has changed without passing through the owner's mount. */
+  wasBypassed(status: LocalStatus): boolean {
+    const expected = this.stamp || this.written;
+    return expected !== "" && this.type !== "directory" && !expected.startsWith(visibleStampOf(status));
   }
 }
 

@@ -12,7 +12,7 @@ import { type LocalChangeOptions, type MountContext, type MountOptions, recordOf
 import { MountPlan } from "../mount_plan.ts";
 import { importIfPending } from "../open_replica.ts";
 import { LocalDisk } from "./local_disk.ts";
-import { directoryPorts, explained } from "./mounted_files.ts";
+import { directoryPorts, explained, requireSameUser } from "./mounted_files.ts";
 
 const MOUNTED =
   "it is mounted. The owner replicates any change that you make there; otherwise, stop the mount first";
@@ -54,7 +54,11 @@ export function upload(
     };
     try {
       plan.createPlaceholders();
-      return await uploadLocalChanges(state, lease, { mayDelete, importNamed });
+      return await uploadLocalChanges(state, lease, {
+        mayDelete,
+        hasOwnOptions: given.ordinaryFiles !== undefined,
+        importNamed,
+      });
     } finally {
       await lease.release();
     }
@@ -70,6 +74,7 @@ function withDirectory(
   return explained(`${action} ${given.directory}`, async () => {
     const directory = claimUnmounted(given.directory);
     using disk = new LocalDisk(directory);
+    requireSameUser(disk);
     const record = recordOf(given) ?? lastRecordOf(disk);
     if (record === undefined) {
       throw new DirectoryError(

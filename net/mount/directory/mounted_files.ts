@@ -4,7 +4,7 @@ import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
 import type { ChangeGuard } from "../../../core/mount/directory/change_guard.ts";
 import { DirectoryError, Refused } from "../../../core/mount/directory/errors.ts";
-import { Exclusions } from "../../../core/mount/directory/exclusions.ts";
+import { Exclusions, PRIVATE } from "../../../core/mount/directory/exclusions.ts";
 import type { DirectoryPorts } from "../../../core/mount/directory/ports.ts";
 import { ReplicatedDirectory } from "../../../core/mount/directory/replicated_directory.ts";
 import type { Lease } from "../../../core/mount/lease.ts";
@@ -16,7 +16,7 @@ import type { MountDirectory } from "../mount_directory.ts";
 import type { MountContext, MountOptions } from "../mount_options.ts";
 import type { MountPlan } from "../mount_plan.ts";
 import { Descriptor } from "../system/descriptor.ts";
-import { fromRaw, SystemError } from "../system/libc.ts";
+import { fromRaw, libc, SystemError } from "../system/libc.ts";
 import { LocalDisk } from "./local_disk.ts";
 
 const OUTPUT_DESCRIPTORS = [1, 2];
@@ -28,8 +28,8 @@ export async function directoryPorts(
   record: MountRecord,
   { queries, signal, report }: MountContext,
 ): Promise<DirectoryPorts> {
-  const commandTo = (verb: string): string =>
-    `walraft files ${verb} ${shellWord(directory)} ${mountOptionsText(record)}`;
+  const commandTo = (verb: string, options = record): string =>
+    `walraft files ${verb} ${shellWord(directory)} ${mountOptionsText(options)}`;
   const engine = await loadEngineAside("sqlite-wasm");
   return {
     disk,
@@ -60,6 +60,16 @@ export async function explained<T>(action: string, work: () => MaybePromise<T>):
   }
 }
 
+/** Another user's manifest is unreadable, and root would leave files that the mount's user cannot change. */
+export function requireSameUser(disk: LocalDisk): void {
+  const uid = disk.status(PRIVATE)?.uid ?? libc.geteuid();
+  if (uid === libc.geteuid()) return;
+  throw new DirectoryError(
+    `its ${PRIVATE} belongs to user ${uid}, but this command runs as user ${libc.geteuid()}. Run it as the mount's ` +
+      `user, for example with sudo -u '#${uid}', or use chown -R to give ${PRIVATE} to the mount's user`,
+  );
+}
+
 /** Connects `--files` to one local directory. While the mount is a standby, the replicated files are read-only. */
 export class MountedFiles implements AsyncDisposable {
   #cover: Attachment | undefined;
@@ -79,6 +89,8 @@ export class MountedFiles implements AsyncDisposable {
     const hasNamedImport = plan.files.some(({ pendingImport }) => pendingImport !== undefined);
     const ports = await directoryPorts(disk, options, record, context);
     return await explained(`mount ${directory.path}`, async () => {
+      // A container's entry point may have given the whole directory to the application's user.
+      if (!disk.keepsOwners) requireSameUser(disk);
       requireUnreplicatedOutput(disk, record);
       const replica = new ReplicatedDirectory(record, { imports: options.imports, hasNamedImport }, ports);
       try {

@@ -19,11 +19,23 @@ export async function lacksFuse() {
     await isMissing("sqlite3", { command: "apt-get install sqlite3", version: /^3/ });
 }
 
+/** Runs another command against the cluster, and returns its output. Fails unless it succeeds. */
+export async function walraft(cluster: ProcessCluster, ...args: readonly string[]): Promise<string> {
+  const [program, ...leading] = MOUNT_LAUNCHER;
+  const env = { WALRAFT_URL: cluster.running.map(({ url }) => url).join() };
+  const output = await new Deno.Command(program!, { args: [...leading, ...args], env }).output();
+  const decoder = new TextDecoder();
+  if (!output.success) fail(`walraft ${args.join(" ")} failed:\n${decoder.decode(output.stderr)}`);
+  return decoder.decode(output.stdout);
+}
+
 export interface MountSettings {
   /** The directory's name next to the nodes' directories. The default is the database's name. */
   readonly directory?: string;
   /** The replicated file's path in the directory. The default is `app.db`. */
   readonly name?: string;
+  /** Whether the database stores the directory's files, in which case no file is named. */
+  readonly isFilesOnly?: boolean;
   readonly args?: readonly string[];
   readonly env?: Record<string, string>;
   readonly cwd?: string;
@@ -62,7 +74,7 @@ export class MountProcess {
         ...leading,
         "mount",
         this.directory,
-        `--replicate=${name}=${database}`,
+        settings.isFilesOnly ? `--files=${database}` : `--replicate=${name}=${database}`,
         `--url=${urls}`,
         ...settings.args ?? [],
       ],

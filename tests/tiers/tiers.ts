@@ -117,6 +117,8 @@ export const SOAK_PARTS: Readonly<Record<string, number>> = {
   [ROLLING_UPGRADE]: 5,
   "tests/cluster/upgrade_simultaneous_test.ts": 3,
   "tests/explore/explore_soak.ts": 4,
+  "tests/mount/files_kill_test.ts": 3,
+  "tests/mount/files_operations_test.ts": 2,
   "tests/mount/system_calls_test.ts": 24,
   "tests/sim/canaries_soak.ts": 10,
   "tests/sim/sim_soak.ts": 20,

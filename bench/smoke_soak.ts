@@ -186,6 +186,10 @@ smokeTest("mount_bench: a mount is compared with a local file", async () => {
   );
 }, await lacksFuse());
 
+smokeTest("mount_files_bench: mounts with and without --files are compared", async () => {
+  match(await outputOf("standalone/mount_files_bench.ts", ["--smoke"]), /200 MB upload.*\| +1,000 \|/s);
+}, await lacksFuse());
+
 smokeTest("restore_bench: all three methods restore from a directory and from MinIO", async () => {
   const output = await outputOf("scenarios/restore_bench.ts", ["1", "1"]);
   strictEqual(output.match(/^\| restore of .* MB\/s/gm)?.length, 2, output);

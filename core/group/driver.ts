@@ -72,6 +72,7 @@ export class Driver {
   /** See `pauseSyncs`. */
   #syncPause: PromiseWithResolvers<void> | undefined;
   #scheduled = false;
+  #executed: Promise<void> = Promise.resolve();
   /**
    * The output whose entries did not fit on the disk. Until they are appended, this node neither sends nor
    * receives messages.
@@ -169,10 +170,15 @@ export class Driver {
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    void Promise.resolve().then(() => {
+    this.#executed = Promise.resolve().then(() => {
       this.#scheduled = false;
       this.run();
     });
+  }
+
+  /** Resolves once the scheduled output has been executed, and the transport has had its chance to write the messages. */
+  get executed(): Promise<void> {
+    return this.#executed;
   }
 
   /**

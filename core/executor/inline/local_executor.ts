@@ -2,6 +2,7 @@ import type { GroupId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../../base/ports.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import type { Database } from "../../pages/database.ts";
+import type { Tally } from "../../sql/statistics/tally.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { WriteJob } from "../../sql/writer/writer_session.ts";
 import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
@@ -41,6 +42,13 @@ export interface LocalExecutorOptions extends InlineWorkOptions {
   readonly onWriterClosed: (jobId: number) => void;
   /** Called when writes that had to wait for the next turn may run. */
   readonly onNextTurn: () => void;
+}
+
+/** A query that succeeded on the main thread. */
+export interface InlineRun {
+  readonly database: Database;
+  readonly fields: EncodedFields;
+  readonly tallies: Tally[] | undefined;
 }
 
 /**
@@ -160,6 +168,12 @@ export class LocalExecutor implements Executor {
 
   /** Runs a query at the given index. Returns undefined if an executor must run it instead. */
   read(database: Database, query: InlineQuery, viewIndex: LogIndex): EncodedFields | undefined {
+    const run = this.readUncounted(database, query, viewIndex);
+    return run && this.accept(run);
+  }
+
+  /** Like `read`, for a result that may be discarded. Metrics and statistics omit it until it is accepted. */
+  readUncounted(database: Database, query: InlineQuery, viewIndex: LogIndex): InlineRun | undefined {
     const schemaCookie = this.#runner.statements.schemaCookie(database, query);
     if (schemaCookie === undefined || this.turn.isSpent) return undefined;
     const { clock } = this.#options;
@@ -167,9 +181,13 @@ export class LocalExecutor implements Executor {
     const fields = this.#read(database, query, viewIndex, schemaCookie);
     const ms = clock.nowMs() - beganMs;
     this.turn.spend(ms);
-    if (fields && !query.isRerun) {
-      this.#options.statistics?.addLater(database, this.#runner.talliesOfLast(ms));
-    }
+    if (fields === undefined) return undefined;
+    return { database, fields, tallies: query.isRerun ? undefined : this.#runner.talliesOfLast(ms) };
+  }
+
+  accept({ database, fields, tallies }: InlineRun): EncodedFields {
+    this.readCount++;
+    this.#options.statistics?.addLater(database, tallies);
     return fields;
   }
 
@@ -192,7 +210,6 @@ export class LocalExecutor implements Executor {
       return undefined;
     }
     const fields = this.#runner.query(session, database, query, viewIndex, schemaCookie);
-    if (fields !== undefined) this.readCount++;
     // Measure the session again, because the query may have enlarged it.
     this.#core?.reader(database, kind);
     return fields;

@@ -152,6 +152,13 @@ export class SqlPool {
     return this.#localFor(database, query)?.read(database, query, viewIndex);
   }
 
+  /** Like `readInline`, for a result that may be discarded. The returned function counts the query and returns its result. */
+  readAhead(database: Database, query: InlineQuery): (() => EncodedFields) | undefined {
+    const local = this.#localFor(database, query);
+    const run = local?.readUncounted(database, query, database.published);
+    return run && (() => local!.accept(run));
+  }
+
   /** Returns the approval to run a query inline, for a serving process. */
   inlineSql(database: Database, query: InlineQuery): InlineSql | undefined {
     return this.#localFor(database, query)?.inlineSql(database, query);

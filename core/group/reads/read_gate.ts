@@ -64,6 +64,11 @@ export class ReadGate {
     return count;
   }
 
+  /** Whether reads arrive one at a time, and the latest one is waiting for its round. */
+  get hasLoneRead(): boolean {
+    return this.#isQuiet && this.#rounds.size === 1 && this.#gathering.length === 0;
+  }
+
   /**
    * A read index that needs no quorum round trip, because this node holds a lease or is the sole voter. If
    * undefined, the caller must use `confirm`.

@@ -8,6 +8,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import { SpooledResults } from "../../executor/spool/spooled_results.ts";
 import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
+import type { EncodedFields } from "../../sql/values.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
 import { indexAt } from "./index_at.ts";
@@ -29,7 +30,7 @@ interface ReadPathDeps {
   readonly firstNumber: number;
   readonly quotas: { of(database: string): { readonly sizeBytes?: number | undefined } };
   readonly gate: ReadGate;
-  readonly driver: Pick<Driver, "leader">;
+  readonly driver: Pick<Driver, "leader" | "executed">;
   readonly calls: GroupCalls;
   readonly clock: Clock;
   readonly log: Log;
@@ -37,6 +38,14 @@ interface ReadPathDeps {
   readonly install: { readonly isChangingOver: boolean };
   /** Called when a request may start waiting, so that its timeout is enforced. */
   readonly watch: () => void;
+}
+
+/** A query that ran while its read round was in flight. */
+interface QueryAhead {
+  /** The published index at that time. */
+  readonly index: LogIndex;
+  /** See `SqlPool.readAhead`. */
+  readonly accept: () => EncodedFields;
 }
 
 /** The errors of a forwarded query that concern the leader or the connection, not the query. */
@@ -115,7 +124,12 @@ export class ReadPath {
     }
     // A moved query cannot be canceled, and a spooled one may run for a long time.
     let isMovable = request.spooling === undefined;
-    while (await this.reach(level, index, maxAgeMs, deadlineMs, isMovable) === "moved") {
+    let reaching = this.reach(level, index, maxAgeMs, deadlineMs, isMovable);
+    let ahead: QueryAhead | undefined;
+    if (level === "linearizable" && this.#deps.gate.hasLoneRead) {
+      [ahead] = await Promise.all([this.#queryAhead(request), reaching]);
+    }
+    while (await reaching === "moved") {
       try {
         return await this.#queryLeader(request, deadlineMs);
       } catch (error) {
@@ -123,8 +137,25 @@ export class ReadPath {
         // A result that exceeds the limit for calls between nodes can only be read here.
         isMovable = error.details.limit === undefined;
       }
+      reaching = this.reach(level, index, maxAgeMs, deadlineMs, isMovable);
+    }
+    // If nothing was published during the round, running the query again would read the same state.
+    if (ahead?.index === this.#deps.store.publishedIndex && request.signal?.aborted !== true) {
+      return { fields: ahead.accept(), index: ahead.index, ageMs: 0 };
     }
     return this.#queryInline(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
+  }
+
+  /** Runs a query inline while its round's messages travel, unless a commit is likely to outdate the result. */
+  async #queryAhead(request: QueryRequest): Promise<QueryAhead | undefined> {
+    const { driver, log, store, pool } = this.#deps;
+    await driver.executed;
+    const index = store.publishedIndex;
+    const database = request.isDescribed || log.lastIndex() > index
+      ? undefined
+      : this.findInline(request.database);
+    const accept = database && pool.readAhead(database, request);
+    return accept && { index, accept };
   }
 
   #queryLeader({ signal, ...request }: QueryRequest, deadlineMs: Milliseconds): Promise<QueryResponse> {

@@ -14,5 +14,6 @@ export function rowsOf(
   const rowCount = target.onPart === undefined
     ? writeRows(writer, engine, firstRow, compiled.columns(), limits)
     : writeRowParts(target, engine, firstRow, compiled.columns());
-  return { format, ...writer.take(), outcome: { rowCount, changes: 0, lastInsertRowid: 0 } };
+  const { count, bytes } = writer.take();
+  return { format, count, bytes, outcome: { rowCount, changes: 0, lastInsertRowid: 0 } };
 }

@@ -138,6 +138,13 @@ export class ApiResultWriter implements ResultWriter {
     this.#encoder.text(utf8);
   }
 
+  textAt(bytes: Uint8Array, start: number, end: number): void {
+    this.#next();
+    const encoder = this.#encoder;
+    if (encoder.textAt === undefined) encoder.text(bytes.subarray(start, end));
+    else encoder.textAt(bytes, start, end);
+  }
+
   blob(bytes: Uint8Array): void {
     this.#next();
     this.#encoder.blob(bytes);

@@ -93,7 +93,7 @@ export class JsonEncoder implements ValueEncoder {
     for (let power = 10; power <= value; power *= 10) digits += 1;
     let rest = value;
     for (let position = out.length + digits - 1; position >= out.length; position -= 1) {
-      const next = Math.floor(rest / 10);
+      const next = (rest / 10) | 0;
       out.bytes[position] = 0x30 + rest - next * 10;
       rest = next;
     }
@@ -111,17 +111,20 @@ export class JsonEncoder implements ValueEncoder {
   }
 
   text(utf8: Uint8Array): void {
+    this.textAt(utf8, 0, utf8.length);
+  }
+
+  textAt(utf8: Uint8Array, start: number, end: number): void {
     const out = this.#out;
-    const length = utf8.length;
-    out.reserve(length + 2);
+    out.reserve(end - start + 2);
     const bytes = out.bytes;
     let position = out.length;
     bytes[position++] = QUOTE;
-    for (let index = 0; index < length; index += 1) {
+    for (let index = start; index < end; index += 1) {
       const byte = utf8[index]!;
       if (byte < FIRST_PRINTABLE || byte === QUOTE || byte === BACKSLASH || byte >= FIRST_NOT_ASCII) {
         out.length = position;
-        this.#escaped(UTF8.decode(index === 0 ? utf8 : utf8.subarray(index)));
+        this.#escaped(UTF8.decode(utf8.subarray(index, end)));
         return;
       }
       bytes[position++] = byte;

@@ -24,6 +24,8 @@ export interface ValueSink {
    * call.
    */
   text(utf8: Uint8Array): void;
+  /** Like `text`, for a part of `bytes`. Creating a view costs more than encoding a short text. */
+  textAt?(bytes: Uint8Array, start: number, end: number): void;
   /** The bytes must not be retained after the call. */
   blob(bytes: Uint8Array): void;
 }

@@ -34,7 +34,11 @@ export function writeValue(module: SqliteModule, address: number, sink: ValueSin
       return true;
     case Flag.text:
       if ((flags >> 16 & 0xff) !== UTF8_ENCODING) return false;
-      sink.text(contents(words, at));
+      if (sink.textAt === undefined) sink.text(contents(words, at));
+      else {
+        const start = words[at + Field.address]! >>> 0;
+        sink.textAt(module.HEAPU8, start, start + words[at + Field.length]!);
+      }
       return true;
     case Flag.real:
       REAL_HALVES[0] = words[at + Field.low]!;

@@ -22,10 +22,34 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * @throws NodeError body_too_large for more than `requestValuesMax` values
  */
 export function decodeJsonBody(bytes: Uint8Array): unknown {
-  const reader = new JsonReader(decodeUtf8(bytes), new ValueBudget());
+  const text = decodeUtf8(bytes);
+  const plain = parsePlainObject(text);
+  if (plain !== undefined) return plain;
+  const reader = new JsonReader(text, new ValueBudget());
   const value = reader.read(0);
   reader.end();
   return value;
+}
+
+/** Matches every number that `JSON.parse` would read differently, and harmlessly some text in strings. */
+const SPECIAL_NUMBER = /[:,[]\s*-?(?:\d+[.eE]|\d{16})/;
+/** A body of this length is far below the limit on values. */
+const PLAIN_LENGTH_MAX = 16 * 1024;
+
+/** `JSON.parse` is several times faster than `JsonReader`. Returns undefined unless both would give the same result. */
+function parsePlainObject(text: string): object | undefined {
+  if (text.length > PLAIN_LENGTH_MAX || text[0] !== "{" || SPECIAL_NUMBER.test(text)) return undefined;
+  try {
+    const value: object = JSON.parse(text);
+    return isWithinDepth(value, LIMITS.requestDepthMax) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isWithinDepth(value: unknown, depth: number): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return depth > 0 && Object.values(value).every((inner) => isWithinDepth(inner, depth - 1));
 }
 
 /** Throws NodeError bad_request if the body is empty or is not valid UTF-8. */

@@ -146,3 +146,16 @@ Deno.test("invalid JSON is rejected", () => {
   rejection(Uint8Array.of(0x22, 0xff, 0x22));
   rejection(Uint8Array.of(0x22, 0xc0, 0x80, 0x22));
 });
+
+Deno.test("a short object decodes as it does inside an array, which only JsonReader reads", () => {
+  const numbers = ["3.0", "-1e3", "2E0", "-0", "999999999999999", "9007199254740993", "-9007199254740993"];
+  const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+  for (const value of [...numbers, '{"__proto__":1}', '{"a":1,"a":2}', '"\\ud800"']) {
+    for (const text of [`{"a":${value}}`, `{"a":[\n ${value}]}`, `{"a":[1,${value}]}`]) {
+      assert.deepStrictEqual([decode(text)], decode(`[${text}]`), text);
+    }
+  }
+  assert.deepStrictEqual(decode("3.0"), new RealLiteral(3));
+  decode(`{"a":${nested(LIMITS.requestDepthMax - 1)}}`);
+  assert.match(rejection(utf8.encode(`{"a":${nested(LIMITS.requestDepthMax)}}`)).message, /nests deeper/);
+});

@@ -6,8 +6,8 @@ const FRAMES_MAX = 24;
 /** An error that several calls share keeps the stack of the first one. */
 const placed = new WeakSet<object>();
 
-/** Recording a stack costs more than the rest of a short call, so a process records only this many per second. */
-const STACKS_PER_SECOND = 1_000;
+/** Recording a stack costs more than the rest of a short call, so a process records only this many per period. */
+const STACK_BUDGET = { count: 1_000, periodMs: 10_000 } as const;
 let stacksLeft = 0;
 let renewedMs = -Infinity;
 
@@ -58,8 +58,8 @@ function takeStackBudget(): boolean {
   if (stacksLeft === 0) {
     const nowMs = performance.now();
     // A fake clock can stand still or go back.
-    if (nowMs > renewedMs && nowMs < renewedMs + 1_000) return false;
-    [stacksLeft, renewedMs] = [STACKS_PER_SECOND, nowMs];
+    if (nowMs > renewedMs && nowMs < renewedMs + STACK_BUDGET.periodMs) return false;
+    [stacksLeft, renewedMs] = [STACK_BUDGET.count, nowMs];
   }
   stacksLeft--;
   return true;

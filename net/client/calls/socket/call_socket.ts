@@ -196,7 +196,9 @@ export class CallSocket {
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
-    this.#wire.atEndOfTurn(this.#flushWhenDue);
+    // A lone call would gain no company by waiting for the end of the turn.
+    if (this.#waiters.size === 1) void Promise.resolve().then(this.#flushWhenDue);
+    else this.#wire.atEndOfTurn(this.#flushWhenDue);
   }
 
   readonly #flushWhenDue = (): void => {

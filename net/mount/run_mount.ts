@@ -135,7 +135,7 @@ class Mount implements AsyncDisposable {
       this.#options,
       this.#context,
     );
-    await files?.replica.flush();
+    await files?.finish();
     return code;
   }
 }

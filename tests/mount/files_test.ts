@@ -135,6 +135,9 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await write("second");
     await sqlite(owner.file, "CREATE TABLE t (x)");
     await owner.logged(/until you delete files.*are being replicated again/s);
+    await rejects(write("third"), /No space left on device/);
+    strictEqual(await owner.stop(), 1);
+    match(owner.log, /The last changes in .* exist only on this disk/);
   },
 
   async "a file that was changed underneath the mount can be neither read nor changed"(cluster) {

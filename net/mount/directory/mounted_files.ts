@@ -1,5 +1,6 @@
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { mountOptionsText, shellWord } from "../../../core/base/names/mount_options_text.ts";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
 import type { ChangeGuard } from "../../../core/mount/directory/change_guard.ts";
@@ -137,6 +138,19 @@ export class MountedFiles implements AsyncDisposable {
   /** See `ReplicatedDirectory.own`. */
   own(lease: Lease, importNamed: () => Promise<void>): Promise<ChangeGuard> {
     return this.#explained(() => this.replica.own(lease, importNamed));
+  }
+
+  /** Sends the last changes. Call this after the unmount, and before the lease is released. */
+  async finish(): Promise<void> {
+    try {
+      await this.replica.flush();
+    } catch (cause) {
+      throw new Error(
+        `The last changes in ${this.directory.path} exist only on this disk, and the next start will move them to ` +
+          `${PRIVATE}/set-aside. ${messageOf(cause)}`,
+        { cause },
+      );
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

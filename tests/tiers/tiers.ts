@@ -87,18 +87,24 @@ export const TAKING_TURNS: readonly (readonly string[])[] = [
     "tests/clients/tutorial_test.ts",
     "tests/dqlite/go_dqlite_test.ts",
     "bench/smoke_soak.ts",
+    "tests/clients/rebuilds_test.ts",
   ],
   [
     "tests/build/npm_install_test.ts",
     "tests/build/containers/containers_soak.ts",
     "tests/clients/embedded_replica_test.ts",
     "tests/clients/fleet_test.ts",
+    "tests/mysql/differential/differential_test.ts",
+    "tests/mysql/differential/literal_reuse_test.ts",
+    "tests/clients/wordpress_test.ts",
   ],
   [
     "tests/clients/teams_test.ts",
     "tests/build/npm_versions_soak.ts",
     "tests/clients/mysql_test.ts",
     "tests/clients/restarts_test.ts",
+    "tests/grpsqlite/claim_test.ts",
+    "tests/grpsqlite/crash_soak.ts",
   ],
 ];
 

@@ -114,3 +114,12 @@ Deno.test("an awaited call's error names the application's line, even beyond the
     await rejects(applicationFunction(call), ({ stack }: Error) => stack!.includes("applicationFunction"));
   }
 });
+
+Deno.test("beyond the budget for stacks, a raced call's error names the application's line when it recurs", async () => {
+  const fetch = () => Promise.resolve(Response.json({ error: { code: "sql_error" } }, { status: 400 }));
+  const db = new Client("a", { fetch, discover: false }).database("main");
+  const applicationFunction = () => Promise.race([db.first("SELECT 1")]);
+  for (let count = 0; count <= 1_000; count++) new CallTrace(true);
+  await rejects(applicationFunction());
+  await rejects(applicationFunction(), ({ stack }: Error) => stack!.includes("applicationFunction"));
+});

@@ -15,10 +15,10 @@ class Writers implements AsyncDisposable {
   #output = "";
   #hasEnded = false;
 
-  constructor(project: string, urls: readonly string[], options: object) {
+  constructor(project: string, urls: readonly string[], options: object, node = "node") {
     const args = ["writers.mjs", JSON.stringify({ urls, options })];
     const pipes = { stdin: "piped", stdout: "piped", stderr: "piped" } as const;
-    this.#child = new Deno.Command("node", { args, cwd: project, ...pipes }).spawn();
+    this.#child = new Deno.Command(node, { args, cwd: project, ...pipes }).spawn();
     this.#errors = new Response(this.#child.stderr).text().finally(() => this.#hasEnded = true);
     const write = (text: string): void => void (this.#output += text);
     void this.#child.stdout.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write }));
@@ -91,6 +91,15 @@ testReleases("an older node gets HTTP until it is upgraded", [RELEASE_0_9], asyn
   const node = cluster.nodes[0]!;
   await using writers = new Writers(project, [node.url], { timeoutMs: 180_000 });
   await writers.use(node.url, "rejected");
+  if (!await isNodeMissing("node-newest")) {
+    await using newest = new Writers(
+      project,
+      [node.url],
+      { timeoutMs: 180_000, database: "newest" },
+      "node-newest",
+    );
+    await newest.use(node.url, "rejected");
+  }
   await node.stop();
   node.program = PRESENT_PROGRAM;
   node.start();

@@ -18,6 +18,7 @@ export type HttpReason =
   | "fetch"
   | "tracing"
   | "timers"
+  | "pool"
   | "proxy"
   | "connecting"
   | "rejected"
@@ -44,6 +45,8 @@ export class CallTrace {
   place<Thrown>(error: Thrown): Thrown {
     if (!isWalraftError(error) || placed.has(error)) return error;
     placed.add(error);
+    // V8 cannot follow `Promise.race` or a promise that is awaited later, so a recurring error must get a recorded stack.
+    if (this.#site === undefined) stacksLeft = STACK_BUDGET.count;
     const stack = String((this.#site ?? errorWithFrames(FRAMES_MAX)).stack).replace(
       /^.*(?:errorWithFrames|CallTrace|ReportedCall|members_initializer).*\n/gm,
       "",

@@ -67,6 +67,7 @@ export class CallSocket {
   #isFlushDue = false;
   #stopTicks: (() => void) | undefined;
   #silentTicks = 0;
+  #isPingDue = false;
   /** The time of the last input. Only the wall clock is certain to advance while a machine is suspended. */
   #receivedWallMs = Date.now();
 
@@ -236,7 +237,13 @@ export class CallSocket {
     this.#stopTicks = this.#runtime.startTimer(TICK_MS, this.#tick);
     this.#silentTicks++;
     if (this.#silentTicks >= SILENT_TICKS.dead) return this.onClosed(new Error("it stopped responding"));
-    if (this.#silentTicks === SILENT_TICKS.ping) this.#sendControl(Opcode.ping, []);
+    // The ping waits until earlier bytes have left, and the node then gets the usual time to respond.
+    if (this.#silentTicks === SILENT_TICKS.ping) this.#isPingDue = true;
+    if (this.#isPingDue && !this.#wire.isBusy) {
+      this.#isPingDue = false;
+      this.#silentTicks = Math.min(this.#silentTicks, SILENT_TICKS.ping);
+      this.#sendControl(Opcode.ping, []);
+    }
     for (const waiter of this.#waiters.values()) waiter.onTick();
   };
 }

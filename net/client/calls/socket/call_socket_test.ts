@@ -206,6 +206,19 @@ Deno.test("a silent socket is abandoned after a ping, even if the node responds 
   equal(s.runtime.timerCount, 0);
 });
 
+Deno.test("a ping that is due while the connection is busy is sent later", async () => {
+  const s = open();
+  const failure = rejects(s.write(), { message: /stopped responding/ });
+  await turns();
+  Object.defineProperty(s.wire, "isBusy", { value: true, configurable: true });
+  await s.advance(3_000);
+  Object.defineProperty(s.wire, "isBusy", { value: false });
+  await s.advance(3_000);
+  deepStrictEqual([s.sent.controls, s.connection.isClosed], [[[Opcode.ping]], false]);
+  await s.advance(250);
+  await failure;
+});
+
 Deno.test("a process that was frozen, or whose call timed out in silence, leaves its socket", async () => {
   const { now } = Date;
   let wallMs = 0;

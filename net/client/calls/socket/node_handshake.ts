@@ -121,10 +121,18 @@ function upgrade({ node, dispatcher, version, url, clusterId, token }: Handshake
 
 type OnUpgrade = (status: number, header: Upgrade["header"], socket: NodeSocket) => void;
 
-/** undici closes the connection, and reports an error, if the response is not an upgrade. */
+type Abort = (reason: Error) => void;
+
+/** undici treats any final status as an ordinary response. The abort closes the connection, and reports the error. */
+function rejectResponse(status: number, abort: Abort): void {
+  if (status >= 200) abort(new Error(`The handshake got the status ${status}`));
+}
+
 function handlerV1(onUpgrade: OnUpgrade, onError: (error: unknown) => void): object {
+  let abort: Abort;
   return {
-    onConnect: () => {},
+    onConnect: (given: Abort) => abort = given,
+    onHeaders: (status: number) => rejectResponse(status, abort),
     onUpgrade: (status: number, raw: readonly Uint8Array[], socket: NodeSocket) =>
       onUpgrade(status, (name) => findHeader(raw, name), socket),
     onError,
@@ -134,6 +142,8 @@ function handlerV1(onUpgrade: OnUpgrade, onError: (error: unknown) => void): obj
 function handlerV2(onUpgrade: OnUpgrade, onError: (error: unknown) => void): object {
   return {
     onRequestStart: () => {},
+    onResponseStart: (controller: { abort: Abort }, status: number) =>
+      rejectResponse(status, (reason) => controller.abort(reason)),
     onRequestUpgrade: (_: unknown, status: number, headers: Record<string, unknown>, socket: NodeSocket) =>
       onUpgrade(status, (name) => headers[name]?.toString() ?? null, socket),
     onResponseError: (_: unknown, error: unknown) => onError(error),

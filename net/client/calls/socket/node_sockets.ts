@@ -26,9 +26,14 @@ export interface CallSockets {
 /** More than the nodes of a large fleet. Beyond this, the oldest opener is no longer shared. */
 const OPENERS_MAX = 1_024;
 
+/** `EnvHttpProxyAgent` contains a `ProxyAgent`, which contains an `Agent`, which contains its options. */
+const AGENT_DEPTH_MAX = 3;
+
 /** By node URL and cluster ID. All clients of a process share the sockets, because some programs make one per request. */
 const shared = new Map<string, SocketOpener<Dispatcher>>();
 
+let checkedDispatcher: object | undefined;
+let isLimitedDispatcher = false;
 let checkedTimeout: unknown;
 let isStockTimeout = false;
 
@@ -71,6 +76,7 @@ export class NodeSockets implements CallSockets {
     if (clusterId === undefined) return "connecting";
     const dispatcher = globalDispatcher(this.#version);
     if (dispatcher === undefined) return "fetch";
+    if (!isForced && isLimited(dispatcher)) return "pool";
     if (!this.#isPlain(token)) return "call";
     const opener = this.#openerOf(url, clusterId);
     const socket = opener.current(dispatcher, isForced);
@@ -105,6 +111,21 @@ export class NodeSockets implements CallSockets {
     this.#used.set(url, { clusterId, opener });
     return opener;
   }
+}
+
+/** A handshake would make calls wait for its connection, and the socket would evade the application's limit. */
+function isLimited(dispatcher: object): boolean {
+  if (dispatcher === checkedDispatcher) return isLimitedDispatcher;
+  checkedDispatcher = dispatcher;
+  return isLimitedDispatcher = hasConnectionLimit(dispatcher, AGENT_DEPTH_MAX);
+}
+
+/** undici keeps an agent's options, and the agents inside a proxy agent, under private symbols. */
+function hasConnectionLimit(value: unknown, depth: number): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  if (Reflect.get(value, "connections") > 0) return true;
+  return depth > 0 &&
+    Object.getOwnPropertySymbols(value).some((key) => hasConnectionLimit(Reflect.get(value, key), depth - 1));
 }
 
 /** Calls on a socket share a timer, which could belong to a fake clock that the test has since removed. */

@@ -16,6 +16,7 @@ const KEY = Symbol.for("undici.globalDispatcher.2");
 
 interface Handler {
   onRequestUpgrade(controller: null, status: number, headers: object, socket: object): void;
+  onResponseStart?(controller: { abort(error: Error): void }, status: number): void;
   onResponseError(controller: null, error: Error): void;
 }
 
@@ -27,7 +28,9 @@ class Agent {
 
   dispatch(request: Parameters<Dispatcher["dispatch"]>[0], handler: Handler): void {
     this.requests.push(request);
-    if (this.response === undefined) return handler.onResponseError(null, new Error("bad upgrade"));
+    if (this.response === undefined) {
+      return handler.onResponseStart?.({ abort: (error) => handler.onResponseError(null, error) }, 404);
+    }
     const accept = createHash("sha1").update(request.headers["sec-websocket-key"] + ACCEPT_SUFFIX);
     const socket = Object.assign(new PassThrough(), { ref() {}, unref() {}, setTimeout() {} });
     this.sockets.push(socket);
@@ -153,4 +156,14 @@ Deno.test("mocks, tracing and fake timers that are installed later get HTTP", as
   equal(s.agent.sockets[0]!.writableEnded, true);
   globalThis.setTimeout = (() => 0) as never;
   equal(await s.call(1, true), "timers");
+});
+
+Deno.test("a limited pool keeps HTTP, because a handshake would take one of its connections", async () => {
+  using s = open();
+  const limited = Object.assign(new Agent(), { [Symbol("options")]: { connections: 1 } });
+  for (const dispatcher of [limited, Object.assign(new Agent(), { [Symbol("proxy agent")]: limited })]) {
+    Reflect.set(globalThis, KEY, dispatcher);
+    deepStrictEqual([await s.call(6), dispatcher.requests.length], ["pool", 0]);
+  }
+  equal(await s.call(2, true), "socket");
 });

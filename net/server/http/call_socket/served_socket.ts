@@ -38,8 +38,11 @@ const UNSENT_BYTES_MAX = 1024 * 1024;
 const CALL_OVERHEAD_BYTES = 2 * 1024;
 /** A socket that is always ready would block the event loop, so the node yields after this many bytes. */
 const TURN_BYTES = { read: 64 * 1024, written: 256 * 1024 } as const;
-/** How long the node waits for the client to close the connection. A frozen client never does. */
-const CLOSE_MS_MAX = 200;
+/**
+ * How long the node waits for the client to close the connection. Until its socket has been idle for this long, a busy
+ * client may still write, and a reset would then destroy the responses that it has not read.
+ */
+const CLOSE_MS_MAX = 4_000;
 
 /** A message stays in memory until its last call has ended. */
 interface HeldMessage {

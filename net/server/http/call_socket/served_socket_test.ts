@@ -199,9 +199,9 @@ Deno.test("a draining socket names its last call, finishes it and starts no othe
   deepStrictEqual([s.sent.entries, s.sent.controls], [[[EntryKind.closing, 4, 0, ""]], []]);
   await s.respond(0);
   deepStrictEqual([s.sent.entries.length, s.requests.length, s.sent.controls], [2, 1, [NORMAL]]);
-  s.socket.expire(s.clock.nowMs() + 199);
+  s.socket.expire(s.clock.nowMs() + 3_999);
   equal(s.connection.isClosed, false);
-  s.socket.expire(s.clock.nowMs() + 200);
+  s.socket.expire(s.clock.nowMs() + 4_000);
   equal(s.connection.isClosed, true);
 });
 

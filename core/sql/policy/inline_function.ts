@@ -1,4 +1,4 @@
-import type { AddedFunction } from "../engine.ts";
+import { type AddedFunction, ResultCode, SqliteError } from "../engine.ts";
 import type { SqlValue } from "../values.ts";
 
 /**
@@ -18,7 +18,8 @@ export function limitedToInline(added: AddedFunction): AddedFunction {
     run: (values, shouldStop) => {
       // A call costs as much as many of SQLite's operations, so each one counts as a progress check.
       if (shouldStop() || values.some(isLong) || needsExecutor?.(values) === true) {
-        throw new Error("The call needs an executor");
+        // A replay would take an ordinary error for a conflict, and no executor would repeat it.
+        throw new SqliteError(ResultCode.tooBig, "The call needs an executor", undefined);
       }
       return run(values, shouldStop);
     },

@@ -93,3 +93,21 @@ Deno.test("only the functions that are declared inline run on the main thread", 
     deepStrictEqual(await query(cluster, cheap!, "5"), ["7.0", true]);
     for (let run = 0; run < 5; run++) deepStrictEqual(await query(cluster, costly!, "5"), ["1.0", false]);
   }));
+
+Deno.test("a concurrent transaction whose call needs an executor commits without a conflict", () =>
+  withCounter(async (cluster) => {
+    await cluster.execute("PRAGMA concurrent_transactions = ON");
+    const sql = "UPDATE t SET n = n + walraft_mysql_signed(?) WHERE id = 1";
+    const values = [...Array(8).fill("1"), ...Array(4).fill("1".padStart(ARGUMENT_LENGTH_MAX + 1, "0"))];
+    for (const value of values) {
+      const open = await cluster.finish(
+        cluster.node(1).beginTransaction("main", { access: "deferred", timeoutMs: 10_000 }),
+      );
+      await cluster.finish(
+        open.run({ sql, parameters: [value] }, { ...OPTIONS, needsWriter: true, mayRehearse: true }),
+      );
+      await cluster.finish(open.commit(10_000));
+      await cluster.advance(200);
+    }
+    deepStrictEqual(await cluster.rows(1, "SELECT n FROM t"), [[values.length]]);
+  }));

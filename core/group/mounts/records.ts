@@ -105,8 +105,10 @@ export class Records {
   async removeIfOrphaned(name: string, deadlineMs: Milliseconds): Promise<boolean> {
     await this.#read();
     const text = this.#rows.get(name);
-    if (text === undefined || this.#exists((JSON.parse(text) as MountRecord).database)) return false;
-    await this.remove([name], deadlineMs);
+    if (text === undefined) return false;
+    const { database: files }: MountRecord = JSON.parse(text);
+    if (this.#exists(files)) return false;
+    await this.remove(this.#sharing(text).filter((each) => each === name || each === files), deadlineMs);
     return true;
   }
 

@@ -195,6 +195,7 @@ Deno.test("dropping the files' database and then unmarking ends the use of --fil
   await cluster.finish(cluster.node(1).clearMark("shop", CALL_MS));
   await visit(cluster, PLAIN);
   await visit(cluster, PLAIN);
+  await visit(cluster, mountRequest("web2", "files"));
   await cluster.close();
 });
 

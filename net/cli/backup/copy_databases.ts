@@ -14,7 +14,7 @@ import { inClusterOf, ownClusterOf, saveOtherSettings, settingsFileOf } from "./
 import { findReplaced, FleetRestore } from "./fleet_restore.ts";
 import { RangeChange } from "./index_range.ts";
 import { backUpJointly, describeJointResult } from "./joint_backup.ts";
-import { findMountGroups } from "./mount_groups.ts";
+import { findMountGroups, type MountGroup, noteRestOfMount } from "./mount_groups.ts";
 import { once } from "./once.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
@@ -74,13 +74,16 @@ export async function runBackup(
     }
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   };
-  const groups = database === undefined ? await findMountGroups(listed, client, { level, signal }) : [];
-  const saveWithMount = new Map(groups.flatMap((names) => {
-    const backup = once(() =>
-      backUpJointly(client, names, download, (name, begun) => save(name, begun, names))
-    );
-    return names.map((name) => [name, async () => describeJointResult(await backup(), name)] as const);
-  }));
+  const groups = database === undefined ? await findGroupsOrWarn(listed, level, context) : [];
+  const saveWithMount = new Map(
+    groups?.flatMap(({ names, hasFiles }) => {
+      const joint = { ...download, isAllOrNothing: hasFiles && replace };
+      const backup = once(() =>
+        backUpJointly(client, names, joint, (name, begun) => save(name, begun, names))
+      );
+      return names.map((name) => [name, async () => describeJointResult(await backup(), name)] as const);
+    }),
+  );
   const code = await copyEach(copies, context, ({ name }) => saveWithMount.get(name)?.() ?? save(name));
   if (database === undefined) {
     await saveOrigin(path, { timeMs, databases: listed }, context);
@@ -94,7 +97,24 @@ export async function runBackup(
     ? undefined
     : await omittedWith(database, await inClusterOf(database, context));
   if (note !== undefined) output[isStandardOutput(path) ? "stderr" : "stdout"](`${note}\n`);
-  return code;
+  return groups === undefined ? EXIT.failure : code;
+}
+
+/** A problem with the settings must not prevent the backup of the other databases. */
+async function findGroupsOrWarn(
+  listed: readonly DatabaseInfo[],
+  level: StateOptions["level"],
+  { client, signal, output }: ClientContext,
+): Promise<MountGroup[] | undefined> {
+  try {
+    return await findMountGroups(listed, client, { level, signal });
+  } catch (error) {
+    if (signal.aborted) throw error;
+    output.stderr(
+      `Cannot look for mounts, so each database is saved at its own time: ${describeError(error)}\n`,
+    );
+    return undefined;
+  }
 }
 
 /** The backup of one database avoids a listing if it can, because that needs every cluster of a fleet. */
@@ -115,6 +135,7 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
   const copy = { name: database, file: path };
   const code = await copyEach([copy], context, () => restoreFile(copy, options, context));
   await restoreRelease(database, () => savedRelease(path), context);
+  await noteRestOfMount([database], context);
   return code;
 }
 

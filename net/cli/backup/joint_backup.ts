@@ -17,12 +17,22 @@ interface JointBackup {
   readonly results: ReadonlyMap<string, PromiseSettledResult<string>>;
 }
 
-/** Calls `save` for all databases concurrently, because a node ends a download that pauses for long. */
+interface JointOptions extends BackupOptions {
+  /** Set if the files replace an earlier set, which must not be mixed with a part of the new one. */
+  readonly isAllOrNothing?: boolean;
+}
+
+type Save = (name: string, chunks: AsyncIterable<Uint8Array>) => Promise<string>;
+
+/**
+ * Calls `save` for all databases concurrently, because a node ends a download that pauses for long.
+ * @param save must keep nothing if its chunks end with an error
+ */
 export async function backUpJointly(
   client: Client,
   names: readonly string[],
-  options: BackupOptions,
-  save: (name: string, chunks: AsyncIterable<Uint8Array>) => Promise<string>,
+  { isAllOrNothing = false, ...options }: JointOptions,
+  save: Save,
 ): Promise<JointBackup> {
   for (let attempt = 1;; attempt++) {
     const starts = await beginAll(client, names, options);
@@ -37,11 +47,7 @@ export async function backUpJointly(
         if (attempt < ATTEMPTS_MAX) continue;
         throw new Error(`Cannot save ${names.join(", ")} at one log index; try again, or set serve --retain`);
       }
-      const results = await Promise.allSettled(
-        starts.map((each, at) =>
-          each.status === "fulfilled" ? save(names[at]!, each.value.chunks) : Promise.reject(each.reason)
-        ),
-      );
+      const results = await saveAll(names, starts, isAllOrNothing, save);
       const index = indexes.size === 1 ? downloads[0]!.index : undefined;
       return { index, results: new Map(names.map((name, at) => [name, results[at]!])) };
     } finally {
@@ -63,18 +69,49 @@ export function describeJointResult({ index, results }: JointBackup, name: strin
     : `${result.value}, at index ${index} with ${others}`;
 }
 
-/** Without `asOf`, the first download chooses the index. */
+/** With `isAllOrNothing`, no download ends before all have been written, and a failure fails the others. */
+function saveAll(
+  names: readonly string[],
+  starts: readonly PromiseSettledResult<Download>[],
+  isAllOrNothing: boolean,
+  save: Save,
+): Promise<PromiseSettledResult<string>[]> {
+  const ends = names.map(() => Promise.withResolvers<void>());
+  const allEnded = Promise.all(ends.map(({ promise }) => promise));
+  allEnded.catch(() => {});
+  async function* held(at: number, { chunks }: Download): AsyncGenerator<Uint8Array> {
+    yield* chunks;
+    ends[at]!.resolve();
+    if (isAllOrNothing) await allEnded;
+  }
+  return Promise.allSettled(starts.map(async (start, at) => {
+    try {
+      if (start.status === "rejected") throw start.reason;
+      return await save(names[at]!, held(at, start.value));
+    } catch (error) {
+      ends[at]!.reject(
+        new Error(`${names[at]} failed, and belongs to the same mount; any earlier backup was kept`),
+      );
+      throw error;
+    }
+  }));
+}
+
+/** Without `asOf`, the first download that begins chooses the index. */
 async function beginAll(
   client: Client,
   names: readonly string[],
   options: BackupOptions,
 ): Promise<PromiseSettledResult<Download>[]> {
-  const first = begin(client, names[0]!, options);
-  const asOf = options.asOf ?? (await first).index!;
-  return await Promise.allSettled([
-    first,
-    ...names.slice(1).map((name) => begin(client, name, { ...options, asOf })),
-  ]);
+  const starts: PromiseSettledResult<Download>[] = [];
+  let { asOf } = options;
+  while (asOf === undefined && starts.length < names.length) {
+    const [start] = await Promise.allSettled([begin(client, names[starts.length]!, options)]);
+    starts.push(start);
+    if (start.status === "fulfilled") asOf = start.value.index!;
+  }
+  const others = names.slice(starts.length).map((name) => begin(client, name, { ...options, asOf: asOf! }));
+  return starts.concat(await Promise.allSettled(others));
 }
 
 async function begin(client: Client, name: string, options: BackupOptions): Promise<Download> {

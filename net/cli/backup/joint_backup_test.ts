@@ -5,7 +5,12 @@ import { connect } from "../../client/mod.ts";
 import { backUpJointly, describeJointResult } from "./joint_backup.ts";
 
 /** @param replies the index or the error of each download of `b`. The index of `a` starts at 10, and rises. */
-async function backUp(replies: (number | "view_expired" | "forbidden")[], asOf?: number) {
+async function backUp(
+  replies: (number | "view_expired" | "forbidden")[],
+  asOf?: number,
+  isAllOrNothing = false,
+  names = ["a", "b"],
+) {
   let index = 10;
   await using node = new ScriptedNode(({ path }, self) => {
     if (!path.includes("/backup")) return clusterResponse([self], self);
@@ -16,7 +21,10 @@ async function backUp(replies: (number | "view_expired" | "forbidden")[], asOf?:
   });
   const save = (_: string, chunks: AsyncIterable<Uint8Array>) =>
     new Response(ReadableStream.from(chunks)).text();
-  const backup = await backUpJointly(connect(node.url), ["a", "b"], asOf === undefined ? {} : { asOf }, save);
+  const backup = await backUpJointly(connect(node.url), names, {
+    isAllOrNothing,
+    ...asOf !== undefined && { asOf },
+  }, save);
   return (name: string) => describeJointResult(backup, name);
 }
 
@@ -34,6 +42,13 @@ Deno.test("backUpJointly() reports an archive's differing states, and fails only
   const describe = await backUp(["forbidden"]);
   equal(describe("a"), "10 for null");
   throws(() => describe("b"), { code: "forbidden" });
+});
+
+Deno.test("backUpJointly() saves the others if the first fails, unless they would replace half of a set", async () => {
+  equal((await backUp(["forbidden"], undefined, false, ["b", "a"]))("a"), "10 for null");
+  const describe = await backUp(["forbidden"], undefined, true);
+  throws(() => describe("a"), /b failed, and belongs to the same mount/);
+  equal((await backUp([10], undefined, true))("a"), "10 for null, at index 10 with b");
 });
 
 Deno.test("rollback --with uses one index, shows how to finish after a failure, and warns about the archive", async () => {

@@ -22,13 +22,19 @@ export async function readRecords(client: Client, options: ReadOptions): Promise
   }
 }
 
+export interface MountGroup {
+  readonly names: readonly string[];
+  /** Whether the mount has `--files`. */
+  readonly hasFiles: boolean;
+}
+
 /** Returns the sets of listed databases that share a record or, without one, a current owner. */
 export async function findMountGroups(
   listed: readonly DatabaseInfo[],
   client: Client,
   options: ReadOptions,
-): Promise<string[][]> {
-  const groups: string[][] = [];
+): Promise<MountGroup[]> {
+  const groups: MountGroup[] = [];
   const fleet = listed[0]?.cluster === undefined
     ? undefined
     : await client.fleet({ ...options, level: "stale" });
@@ -42,7 +48,11 @@ export async function findMountGroups(
     const owners = new Map(mounts.map(({ database, owner }) => [database, `owner ${owner}`]));
     const byMount = Map.groupBy(databases, ({ name }) => owners.get(name) ?? records?.get(name)?.database);
     for (const [mount, members] of byMount) {
-      if (mount !== undefined && members.length > 1) groups.push(members.map(({ name }) => name));
+      const names = members.map(({ name }) => name);
+      // Only a mount with `--files` reports a position.
+      const hasFiles = names.some((name) => records?.has(name)) ||
+        mounts.some(({ database, position }) => position !== undefined && names.includes(database));
+      if (mount !== undefined && names.length > 1) groups.push({ names, hasFiles });
     }
   }
   return groups;

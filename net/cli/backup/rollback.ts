@@ -97,15 +97,18 @@ async function commonIndex(
 ): Promise<AsOf> {
   let found = asOf;
   for (const name of names) await client.describeDatabase(name, { signal });
-  try {
-    for (const name of names) {
+  for (const [at, name] of names.entries()) {
+    try {
       found = (await client.database(name).query("SELECT 1", [], { asOf: found, signal })).index;
+    } catch (error) {
+      // If the first database has been replaced since, its own rollback finds it in the archive or changes nothing.
+      if (isWalraftError(error, "view_expired") || at === 0 && isWalraftError(error, "database_not_found")) {
+        return asOf;
+      }
+      throw error;
     }
-    return found;
-  } catch (error) {
-    if (isWalraftError(error, "view_expired")) return asOf;
-    throw error;
   }
+  return found;
 }
 
 function archiveWarning(name: string): string {

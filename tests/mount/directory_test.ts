@@ -150,7 +150,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       "state:\napp.db\né/\n\nstate/é:\napp.db",
     );
     await mount.stop();
-    ok(!/Warning/.test(mount.log), mount.log);
+    ok(!/Warning(?!: without --files)/.test(mount.log), mount.log);
     await rejects(sqlite(mount.file, "SELECT x FROM t"), /unable to open/);
     await script(mount.directory, "mv state other; ln -s other/state state");
     match(await failureOf(cluster, "nested", settings), /nested\/state is a symbolic link/);

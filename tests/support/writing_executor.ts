@@ -12,6 +12,6 @@ function run([path]: readonly SqlValue[]): string {
 }
 
 await runExecutor(Deno.args.at(-1)!, {
-  functions: new Map([["try_write", { argumentCount: 1, isDeterministic: false, run }]]),
+  functions: new Map([["try_write", { argumentCount: 1, isDeterministic: false, place: "executor", run }]]),
   sleptMs: () => 0,
 });

@@ -156,7 +156,7 @@ Deno.test("an inline session stops at a page read once it is canceled", async ()
 Deno.test("a failed statement runs only once", async () => {
   let runs = 0;
   const database = await SqlDatabase.open({
-    functions: new Map([["walraft_count", { isDeterministic: false, run: () => ++runs }]]),
+    functions: new Map([["walraft_count", { isDeterministic: false, place: "executor", run: () => ++runs }]]),
   });
   const sql = "SELECT json('{' || walraft_count())";
   throws(() => database.execute(sql), /JSON/);

@@ -1,5 +1,5 @@
 import type { MaybePromise } from "../../base/async/maybe_promise.ts";
-import { Refused } from "./errors.ts";
+import { Rejection } from "./errors.ts";
 import type { LocalStatus } from "./ports.ts";
 import { type Path, textOfPath, TOP } from "./stored_format.ts";
 import type { WorkingCopy } from "./working_copy.ts";
@@ -15,7 +15,7 @@ export interface GuardedFile {
 /**
  * Every operation on an ordinary file passes through a guard. `work` carries it out on the local disk, and may be
  * delayed only by `rename` and `link`. The operation's reply must wait for the result.
- * @throws Refused
+ * @throws Rejection
  */
 export interface ChangeGuard {
   /** Call before opening or reading a file. */
@@ -89,8 +89,8 @@ export class StandbyGuard implements ChangeGuard {
   }
 }
 
-function readOnly(path: Path): Refused {
-  return new Refused(
+function readOnly(path: Path): Rejection {
+  return new Rejection(
     "standby",
     `Cannot change ${textOfPath(path)} on a standby, which only follows the cluster; change it on the owner`,
   );

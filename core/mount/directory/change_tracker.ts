@@ -1,7 +1,7 @@
 import { andThen, attempt, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { ChangeGuard, GuardedFile } from "./change_guard.ts";
-import { Refused } from "./errors.ts";
+import { Rejection } from "./errors.ts";
 import {
   leavesDirectory,
   outsideLinksMessage,
@@ -169,7 +169,7 @@ export class ChangeTracker implements ChangeGuard {
       return andThen(this.#shipper.pace(), () => result);
     }
     if (attempts === SEND_AHEAD_ATTEMPTS) {
-      throw new Refused(
+      throw new Rejection(
         "too many paths to move",
         `Cannot replicate ${textOfPath(moves[0]!.to)}; copy it instead`,
       );
@@ -215,7 +215,7 @@ export class ChangeTracker implements ChangeGuard {
       if (moves.push({ from: path, to: targetOf(path), status: found }) <= LIMITS.mountChangedPathsMax) {
         continue;
       }
-      throw new Refused(
+      throw new Rejection(
         "too many paths to move",
         `Cannot rename ${
           textOfPath(from)
@@ -292,8 +292,8 @@ export class ChangeTracker implements ChangeGuard {
     if (entry.wasBypassed(status)) throw this.#underneath(entry.paths[0] ?? entry.source!, "changed");
   }
 
-  #underneath(path: Path, verb: "created" | "changed"): Refused {
-    return new Refused(
+  #underneath(path: Path, verb: "created" | "changed"): Rejection {
+    return new Rejection(
       "changed underneath",
       `Cannot use ${textOfPath(path)}: it was ${verb} underneath the mount, so the cluster lacks it. ` +
         `Stop the program that did so and the mount, and run: ${this.#ports.commandTo("upload")}`,

@@ -13,7 +13,7 @@ export class ChangedUnderneath extends Error {
   }
 }
 
-export type Refusal =
+export type RejectionReason =
   | "no space"
   | "not replicated"
   | "changed underneath"
@@ -23,8 +23,8 @@ export type Refusal =
   | "too many paths to move";
 
 /** An application's operation was not carried out. The reason selects its error number. */
-export class Refused extends Error {
-  constructor(readonly reason: Refusal, message: string) {
+export class Rejection extends Error {
+  constructor(readonly reason: RejectionReason, message: string) {
     super(message);
   }
 }

@@ -1,12 +1,12 @@
 /** The limits on replicated files, and the rule for symbolic links. */
 import { LIMITS } from "../../base/limits.ts";
-import { listed, Refused } from "./errors.ts";
+import { listed, Rejection } from "./errors.ts";
 import type { LocalDirectory } from "./ports.ts";
 import { joinPath, parentOf, type Path, textOfPath, TOP } from "./stored_format.ts";
 
 export function requirePathLength(path: Path): void {
   if (path.length <= LIMITS.mountPathBytesMax) return;
-  throw new Refused(
+  throw new Rejection(
     "path too long",
     `Cannot replicate a path of ${path.length} bytes below ${textOfPath(path.split("/")[0]!)}: ` +
       `the limit is ${LIMITS.mountPathBytesMax}; shorten or exclude it`,
@@ -15,7 +15,7 @@ export function requirePathLength(path: Path): void {
 
 export function requireFileSize(path: Path, size: number): void {
   if (size <= LIMITS.mountFileBytesMax) return;
-  throw new Refused(
+  throw new Rejection(
     "file too large",
     `Cannot replicate ${textOfPath(path)} with ${size} bytes: the limit is ${LIMITS.mountFileBytesMax}; ` +
       "exclude it, or keep it in an object store",
@@ -24,7 +24,7 @@ export function requireFileSize(path: Path, size: number): void {
 
 export function requirePathCount(count: number): void {
   if (count <= LIMITS.mountPathsMax) return;
-  throw new Refused(
+  throw new Rejection(
     "no space",
     `Cannot replicate ${count} files, directories and links: the limit is ${LIMITS.mountPathsMax}; ` +
       "delete or exclude some",

@@ -4,7 +4,7 @@ import { messageOf } from "../../base/thrown.ts";
 import { SqliteError } from "../../sql/engine.ts";
 import { Backlog } from "./backlog.ts";
 import { Batch } from "./batch.ts";
-import { ChangedUnderneath, isFull, Refused } from "./errors.ts";
+import { ChangedUnderneath, isFull, Rejection } from "./errors.ts";
 import type { DirectoryPorts } from "./ports.ts";
 import type { TreeWriter } from "./tree_writer.ts";
 import type { WorkingCopy } from "./working_copy.ts";
@@ -91,14 +91,14 @@ export class Shipper {
     try {
       this.#writer.remote.lease.check();
     } catch (error) {
-      throw this.refusalOf(error);
+      throw this.rejectionOf(error);
     }
-    if (this.isFailing) throw this.refusalOf(this.#failure);
+    if (this.isFailing) throw this.rejectionOf(this.#failure);
   }
 
-  refusalOf(error: unknown): Refused {
+  rejectionOf(error: unknown): Rejection {
     const fix = isFull(error) ? ". Writes and commits fail until you delete files or provide more space" : "";
-    return new Refused(
+    return new Rejection(
       isFull(error) ? "no space" : "not replicated",
       `Cannot replicate files to ${this.#writer.remote.name}: ${messageOf(error)}${fix}`,
     );
@@ -151,7 +151,7 @@ export class Shipper {
   }
 
   #fail(error: unknown): void {
-    const { message } = this.refusalOf(error);
+    const { message } = this.rejectionOf(error);
     if (
       error instanceof ChangedUnderneath || error instanceof AssertionError || error instanceof SqliteError
     ) {

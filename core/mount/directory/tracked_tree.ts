@@ -105,7 +105,7 @@ export class TrackedTree {
   flush(): MaybePromise<void> {
     const flushed = this.shipper.flush();
     if (flushed instanceof Promise) {
-      return flushed.catch((error) => Promise.reject(this.shipper.refusalOf(error)));
+      return flushed.catch((error) => Promise.reject(this.shipper.rejectionOf(error)));
     }
   }
 

@@ -4,7 +4,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
 import type { ChangeGuard } from "../../../core/mount/directory/change_guard.ts";
-import { DirectoryError, Refused } from "../../../core/mount/directory/errors.ts";
+import { DirectoryError, Rejection } from "../../../core/mount/directory/errors.ts";
 import { Exclusions, PRIVATE } from "../../../core/mount/directory/exclusions.ts";
 import type { DirectoryPorts } from "../../../core/mount/directory/ports.ts";
 import { ReplicatedDirectory } from "../../../core/mount/directory/replicated_directory.ts";
@@ -51,7 +51,7 @@ export async function explained<T>(action: string, work: () => MaybePromise<T>):
   } catch (cause) {
     if (cause instanceof DirectoryError) throw new Error(`Cannot ${action}: ${cause.message}`, { cause });
     if (!(cause instanceof SystemError)) {
-      throw cause instanceof Refused ? new Error(cause.message, { cause }) : cause;
+      throw cause instanceof Rejection ? new Error(cause.message, { cause }) : cause;
     }
     const reason = diskFailure(
       cause,

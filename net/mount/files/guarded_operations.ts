@@ -1,6 +1,6 @@
 import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import type { ChangeGuard, GuardedFile } from "../../../core/mount/directory/change_guard.ts";
-import { type Refusal, Refused } from "../../../core/mount/directory/errors.ts";
+import { Rejection, type RejectionReason } from "../../../core/mount/directory/errors.ts";
 import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
 import { localStatusOf } from "../directory/local_disk.ts";
 import { Errno, SystemError } from "../system/libc.ts";
@@ -11,7 +11,7 @@ import type { Namespace } from "./namespace.ts";
 const FALLOC_KEEP_SIZE = 1;
 const RENAME_EXCHANGE = 2;
 
-const ERRNO: Readonly<Record<Refusal, number>> = {
+const ERRNO: Readonly<Record<RejectionReason, number>> = {
   "no space": Errno.NOSPC,
   "not replicated": Errno.IO,
   "changed underneath": Errno.PERM,
@@ -130,7 +130,7 @@ export class GuardedOperations {
 
   #translated<T>(work: () => MaybePromise<T>): MaybePromise<T> {
     return attempt(work, (result) => result, (error) => {
-      if (!(error instanceof Refused)) throw error;
+      if (!(error instanceof Rejection)) throw error;
       this.#report(error.message);
       throw new SystemError(ERRNO[error.reason]);
     });

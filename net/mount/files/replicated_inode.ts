@@ -1,7 +1,7 @@
 import { AssertionError } from "../../../core/base/assert.ts";
 import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { isFull, Refused } from "../../../core/mount/directory/errors.ts";
+import { isFull, Rejection } from "../../../core/mount/directory/errors.ts";
 import { ForeignCheckpoint, type MountedDatabase, type Side } from "../../../core/mount/mounted_database.ts";
 import type { Origin } from "../../../core/mount/origin.ts";
 import type { RangeLock, RangeLocks } from "../../../core/mount/range_locks.ts";
@@ -90,7 +90,7 @@ export class ReplicatedName {
  */
 function errnoOf(error: unknown): number {
   if (error instanceof NotPermitted) return Errno.PERM;
-  const hasNoSpace = isFull(error) || error instanceof Refused && error.reason === "no space";
+  const hasNoSpace = isFull(error) || error instanceof Rejection && error.reason === "no space";
   return hasNoSpace || hasErrno(error, Errno.NOSPC) ? Errno.NOSPC : Errno.NOLINK;
 }
 

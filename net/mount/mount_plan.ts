@@ -69,6 +69,7 @@ export class MountPlan {
       this.#context.report(`The directory was replaced; now using ${current.path}`);
     }
     this.#directory = current;
+    if (this.#options.ordinaryFiles === undefined) await this.requireCommand();
     if (this.#plannedFor !== current) return await this.#planFiles();
     for (const { placeholder, pendingImport } of this.#files) {
       if (pendingImport === undefined && this.#inspect(placeholder)) {
@@ -102,7 +103,7 @@ export class MountPlan {
     let problem: string | undefined;
     try {
       if (!this.#isCovered) await this.#checkDirectory();
-      await this.requireCommand();
+      if (this.#options.ordinaryFiles !== undefined) await this.requireCommand();
     } catch (error) {
       problem = messageOf(error);
     }

@@ -89,8 +89,8 @@ class Mount implements AsyncDisposable {
   async #prepare(): Promise<void> {
     await this.#plan.refresh();
     await this.#openFiles();
-    // The command may be one of the files.
-    await this.#plan.requireCommand();
+    // With `--files`, the command may be one of the files that were just downloaded.
+    if (this.#files !== undefined) await this.#plan.requireCommand();
   }
 
   /** The files follow the plan to a directory that has replaced the first one. */

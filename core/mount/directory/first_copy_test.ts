@@ -15,6 +15,7 @@ Deno.test("a first mount stores local files only with --import, and a standby's 
     for (const imports of [true, false]) {
       await rejects(b.mount({ imports }), /may be a standby.*files upload/);
     }
+    await rejects(b.mount({ hasNamedImport: true }), /pass --import/);
     b.record = { ...FILES_RECORD, named: [{ path: "app.db", database: "main" }] };
     await rejects(b.mount({ imports: true, hasNamedImport: true }), /main has data, but files has no files/);
     b.record = { ...FILES_RECORD, database: "main" };
@@ -85,4 +86,24 @@ Deno.test("an import fails if the application is still running, or on another vo
     }
     await a.mount(IMPORT);
     strictEqual(a.directory.isNew, true);
+  }));
+
+Deno.test("a first start without files is repeated without --import", () =>
+  withMachines(async (a) => {
+    await a.unmounted.makeDirectories("state");
+    a.importNamed = () => Promise.reject(new Error("interrupted"));
+    await rejects(a.mount(), /interrupted/);
+    a.importNamed = () => Promise.resolve();
+    await a.mount();
+  }));
+
+Deno.test("an import checks the limits before it uploads anything, and accepts a link inside the directory", () =>
+  withMachines(async (a, _, { client }) => {
+    const long = "x".repeat(5_000);
+    await a.unmounted.put(long, "1");
+    await a.unmounted.symlink("link", "file");
+    await rejects(a.mount(IMPORT), { reason: "path too long" });
+    strictEqual((await client.describeDatabase("files")).pages, 0);
+    await a.unmounted.rename(long, "file");
+    await a.mount(IMPORT);
   }));

@@ -225,3 +225,18 @@ Deno.test("a standby that is stopped while it compares its files after a rollbac
     await b.mount();
     deepStrictEqual(b.kept, { late: "late" });
   }));
+
+Deno.test("a named database can become an ordinary file, and an upload respects the limits", () =>
+  withMachines(async (a, b) => {
+    a.record = { ...FILES_RECORD, named: [{ path: "app.db", database: "app" }] };
+    await run(a, fill);
+    a.record = FILES_RECORD;
+    await a.unmounted.put("app.db", "backup");
+    const long = "x".repeat(5_000);
+    await a.unmounted.put(long, "");
+    await rejects(a.upload(), { reason: "path too long" });
+    await a.unmounted.remove(long);
+    await a.upload();
+    await b.mount();
+    strictEqual(b.disk.text("app.db"), "backup");
+  }));

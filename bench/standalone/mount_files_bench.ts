@@ -3,7 +3,7 @@
  *
  *   deno run -A bench/standalone/mount_files_bench.ts [--only cpu|large|many] [--smoke]
  *
- * `cpu` compares CPU times with those of a mount without `--files`. `large` and `many` measure peak memory and a
+ * `cpu` compares CPU times against a mount without `--files`. `large` and `many` measure peak memory and a
  * takeover, with one 2 GB file and with 100,000 small files. `large` needs 10 GB of disk space.
  */
 import { strictEqual } from "node:assert/strict";

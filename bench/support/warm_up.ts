@@ -2,7 +2,7 @@
 
 /** The default limit of each system's warm-up. */
 export const WARM_UP_SECONDS_MAX = 20;
-/** The limit is divided into this many windows, and each rate is compared with that of the window before. */
+/** The limit is divided into this many windows, and each rate is compared with the previous window's rate. */
 const WINDOWS_MAX = 5;
 /** A system is steady once a window is at most this much faster than the one before. */
 const GAIN_MAX = 1.03;

@@ -39,7 +39,7 @@ Deno.test("a writing mount is backed up and rolled back at one log index, and a 
   using directory = temporaryDirectory();
   await using node = await start("--retain", "1h");
   const { client, run } = node;
-  // Its download separates those of the mount's databases.
+  // Its download comes between the mount's downloads.
   await client.database("middle").execute("CREATE TABLE t AS SELECT randomblob(4000000)");
   const { token } = await client.createToken({
     grants: ["shop", "files", "middle"].map((database) => ({

@@ -20,7 +20,7 @@ function payloadsOf(frame: Uint8Array, isMasked: boolean): string[] {
   return payloads;
 }
 
-Deno.test("the call socket's name and limits are those of version 1", () => {
+Deno.test("the call socket's name and limits match version 1", () => {
   deepStrictEqual(
     [CALLS_PATH, CALLS_PROTOCOL, CALL_LIMITS],
     ["/v1/calls", "walraft-calls1", { messageBytesMax: 131_072, callsMax: 1_024 }],

@@ -52,7 +52,7 @@ export class DirectoryMachine {
     this.unmounted = new GuardedFiles(this.disk);
   }
 
-  /** The texts of the files that were set aside, by their former paths. */
+  /** The contents of the files that were set aside, by their former paths. */
   get kept() {
     const paths = this.disk.paths.filter((path) => /^\.walraft\/set-aside\/.*\//.test(path));
     const files = paths.filter((path) => this.disk.status(path)!.mode >> 15 === 1);

@@ -7,7 +7,7 @@ import { DIRECTORY_OPTIONS, readDirectoryOptions } from "./directory_options.ts"
 
 const ARGS = [{ name: "<directory>", help: "the mount's directory, which must not be mounted" }] as const;
 const DEFAULTS =
-  "Without --replicate, --files and --exclude, the command uses those of the directory's last mount.";
+  "Without --replicate, --files and --exclude, the command uses the options from the last mount.";
 
 export const FILES_UPLOAD = clientCommand({
   name: "files upload",

@@ -79,7 +79,7 @@ export class Namespace {
     return local.use((file) => file.fileSystem());
   }
 
-  /** Whether the name is that of a named database or one of its side files. */
+  /** Whether the name belongs to a named database or one of its side files. */
   isReplicated(link: Link): boolean {
     return this.#replicatedAt(link) !== undefined;
   }

@@ -91,7 +91,7 @@ Deno.test("each call becomes a request with its own target, key and token", asyn
   deepStrictEqual([...s.requests[0]!.headers.keys()], ["host", "authorization", "content-type"]);
 });
 
-Deno.test("responses go out as they become ready, and those of one turn share a message", async () => {
+Deno.test("responses go out as they become ready, and one turn's responses share a message", async () => {
   await using s = open();
   await s.send(...calls(1, 3));
   s.clock.advance(10);

@@ -47,32 +47,86 @@ async function commandsPage(): Promise<string> {
   const block = (text: string) => `\`\`\`text\n${text}\`\`\``;
   const [, shared = ""] = CONNECTION_OPTIONS.exec(await help("status")) ?? [];
   const sharedOptions = new Set(optionsIn(shared).map(oneLine));
+  const sharedFlags = new Set([...sharedOptions].map(flagOf));
   const overview = await help();
+  const helpTexts = new Map<string, string>();
+  for (const { name } of COMMANDS) helpTexts.set(name, await help(name));
+  const offline = [...helpTexts].filter(([, text]) => !CONNECTION_OPTIONS.test(text)).map(([name]) =>
+    code(name)
+  );
   const parts = [
     table(["Task", "Commands"], [...overview.matchAll(COMMAND_GROUP)].map(linkedGroup)),
     block(overview.replace(COMMAND_GROUP, "")),
     "## Connection options",
-    "Every command that connects to a node accepts these options. Its own section lists only those that differ.",
+    `All commands accept these options, except ${offline.join(", ")}. ` +
+    "A command's own section lists only the connection options that differ.",
     block(shared),
-    "Most commands also accept `--config FILE` and `--help`. A database argument can be given as `--database NAME`.",
+    "Most commands also accept `--config FILE` and `--help`.",
   ];
-  const serveOptions = new Set((await help("serve")).match(OPTION)?.map(oneLine));
-  for (const { name } of COMMANDS) {
-    const text = (await help(name)).replace(CONNECTION_OPTIONS, (_, options: string) => {
+  const serveOptions = optionsOf(await help("serve"));
+  const described = new Descriptions();
+  for (const [name, helpText] of helpTexts) {
+    const text = helpText.replace(CONNECTION_OPTIONS, (_, options: string) => {
       const own = optionsIn(options).filter((option) => !sharedOptions.has(oneLine(option)));
-      return `Connection options: see above${own.length === 0 ? "" : ", except"}\n${own.join("")}`;
-    });
+      return own.length === 0 ? "" : `Connection options:\n${own.join("")}`;
+    }).replace("\n\n\n", "\n\n");
+    const isServeVariant = STARTS_NODES.has(name);
     const asInServe: string[] = [];
     const rest = text.replace(OPTION, (option) => {
-      if (COMMON_OPTION.test(oneLine(option))) return "";
-      if (!STARTS_NODES.has(name) || !serveOptions.has(oneLine(option))) return option;
-      asInServe.push(code(option.trim().split(" ")[0]!));
-      return "";
-    }).replace(/^[\w ]*[Oo]ptions:\n\n/gm, "");
-    parts.push(`## ${name}`, block(rest));
-    if (asInServe.length > 0) parts.push(`These options are as in [serve](#serve): ${asInServe.join(", ")}.`);
+      const line = oneLine(option);
+      if (COMMON_OPTION.test(line)) return "";
+      if (isServeVariant && serveOptions.includes(line)) {
+        asInServe.push(flagOf(line));
+        return "";
+      }
+      const isLinkable = !sharedFlags.has(flagOf(line));
+      return isLinkable && described.isRepeated(name, flagOf(line), line) ? "" : option;
+    }).replace(EMPTY_OPTION_GROUP, "");
+    parts.push(`## ${name}`, block(rest), ...described.linksFor(name, "option"));
+    if (isServeVariant) {
+      const flags = optionsOf(text).map(flagOf);
+      const absent = serveOptions.map(flagOf).filter((flag) => !flags.includes(flag));
+      parts.push(serveOptionsNote(asInServe, absent));
+    }
   }
   return page("Commands", parts);
+}
+
+/** Lists either the options that a command shares with `serve` or those that it lacks, whichever are fewer. */
+function serveOptionsNote(shared: readonly string[], absent: readonly string[]): string {
+  if (shared.length <= absent.length) {
+    return `These options are as in [serve](#serve): ${shared.map(code).join(", ")}.`;
+  }
+  const exceptions = absent.length === 0 ? "" : `, except ${absent.map(code).join(", ")}`;
+  return `The command also accepts the options of [serve](#serve)${exceptions}.`;
+}
+
+/** A shorter option or field is repeated, because a link would save the reader nothing. */
+const LINKED_WORDS_MIN = 12;
+
+/** Tracks the options or fields on one page, so that a later section links to a description instead of repeating it. */
+class Descriptions {
+  readonly #firstSections = new Map<string, string>();
+  readonly #repeats: { section: string; first: string; name: string }[] = [];
+
+  /** Records a description, and returns whether an earlier section has the same one. */
+  isRepeated(section: string, name: string, text: string): boolean {
+    if (text.trim().split(" ").length < LINKED_WORDS_MIN) return false;
+    const first = this.#firstSections.get(text);
+    if (first === undefined) this.#firstSections.set(text, section);
+    else this.#repeats.push({ section, first, name });
+    return first !== undefined;
+  }
+
+  /** Returns one sentence for each earlier section whose descriptions `section` omits. */
+  linksFor(section: string, noun: string): string[] {
+    const repeats = this.#repeats.filter((repeat) => repeat.section === section);
+    return [...Map.groupBy(repeats, ({ first }) => first)].map(([first, group]) => {
+      const anchor = first.toLowerCase().replace(/[^\w -]/g, "").replaceAll(" ", "-");
+      const subject = group.length === 1 ? `This ${noun} is` : `These ${noun}s are`;
+      return `${subject} as in [${first}](#${anchor}): ${group.map(({ name }) => code(name)).join(", ")}.`;
+    });
+  }
 }
 
 /** Matches a heading of the overview and its commands. Each command's own section repeats its summary. */
@@ -86,13 +140,19 @@ function linkedGroup([, heading = "", lines = ""]: RegExpExecArray): string[] {
 /** Matches one option with its wrapped description. */
 const OPTION = /^ {2}-.*\n(?: {3,}.*\n)*/gm;
 const COMMON_OPTION = /^ (?:-h, |--config |--database <NAME> same as the database argument)/;
+const EMPTY_OPTION_GROUP = /^[\w ]*[Oo]ptions(?: \(experimental\))?:\n\n/gm;
 const STARTS_NODES = new Set(["dev", "cluster", "demo", "service", "init"]);
 const CONNECTION_OPTIONS = /^Connection options:\n((?: .*\n)+)/m;
 const optionsIn = (lines: string): string[] => lines.split(/^(?= {2}-)/m);
 /** Removes the alignment and wrapping, which differ between commands. */
 const oneLine = (option: string): string => option.replace(/\s+/g, " ");
 
+const flagOf = (option: string): string => /--[\w-]+/.exec(option)![0];
+const optionsOf = (help: string): string[] =>
+  (help.match(OPTION) ?? []).map(oneLine).filter((option) => !COMMON_OPTION.test(option));
+
 function routesPage(): string {
+  const described = new Descriptions();
   const rows = ROUTES.map(({ method, path, needs, idempotencyKey, summary }) => [
     code(`${method} ${path}`),
     needs,
@@ -111,17 +171,21 @@ function routesPage(): string {
     `An admin's statements can use up to ${LIMITS.adminRequestMsMax} (24 days).`,
     ...ROUTES.flatMap(({ method, path, request, query }) => {
       const schema = query ? QUERY_SCHEMAS[query] : request && REQUEST_SCHEMAS[request];
-      const fields = schema ? fieldList(schema) : "";
-      return fields === ""
-        ? []
-        : [`### ${method} ${path}`, `In the ${query ? "query string" : "body"}:`, fields];
+      const fields = schema ? fieldsOf(schema) : [];
+      if (fields.length === 0) return [];
+      const section = `${method} ${path}`;
+      const own = fields.filter(([name, line]) => !described.isRepeated(section, name, line));
+      // A section that would have only a link repeats its few fields instead.
+      const links = own.length === 0 ? [] : described.linksFor(section, "field");
+      const list = (own.length === 0 ? fields : own).map(([, line]) => line).join("\n");
+      return [`### ${section}`, `In the ${query ? "query string" : "body"}:`, list, ...links];
     }),
   ]);
 }
 
 type JsonSchema = z.core.JSONSchema.JSONSchema;
 
-function fieldList(schema: z.ZodType): string {
+function fieldsOf(schema: z.ZodType): [name: string, listItem: string][] {
   const { properties = {}, required = [] } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
   const fields = Object.entries(properties as Record<string, JsonSchema>);
   return fields.filter(([name]) => name !== "timeout_ms").map(([name, field]) => {
@@ -134,8 +198,9 @@ function fieldList(schema: z.ZodType): string {
       maximum < Number.MAX_SAFE_INTEGER && `at most ${maximum}`,
       field.default !== undefined && `default: ${code(JSON.stringify(field.default))}`,
     ].filter(Boolean).join("; ");
-    return `- ${code(name)}${facts === "" ? "" : ` (${facts})`}${description ? `: ${description}` : ""}`;
-  }).join("\n");
+    const details = `${facts === "" ? "" : ` (${facts})`}${description ? `: ${description}` : ""}`;
+    return [name, `- ${code(name)}${details}`];
+  });
 }
 
 /** The documented declarations: a heading, a file in `net/client`, and the name of a class or interface. */
@@ -270,33 +335,76 @@ async function metricsPage(): Promise<string> {
 }
 
 /** The limits that applications usually meet. */
-const COMMON_LIMITS: { readonly [Name in keyof typeof LIMITS]?: string } = {
-  databaseCountMax: "Databases in a cluster",
-  databaseNameLengthMax: "Characters in a database name",
-  databaseUploadBytesMax: "Uploaded database file",
-  connectionCountMax: "HTTP connections to a node",
-  requestBodyBytesMax: "HTTP request body",
-  statementBytesMax: "SQL text of a statement",
-  parametersPerStatementMax: "Parameters of a statement",
-  statementsPerBatchMax: "Statements in a batch",
-  valueBytesMax: "String or blob",
-  resultRowsMax: "Rows in a result",
-  resultBytesMax: "Size of a result",
-  requestMsDefault: "Default timeout",
-  requestMsMax: "Longest timeout without the admin permission",
-  transactionIdleMsMax: "Idle time of a transaction that blocks other writers",
-  transactionMsMax: "Total idle time of a transaction that blocks other writers",
-  transactionAloneMsMax: "Age of any other transaction",
-  writeQueueLengthMax: "Waiting writes per database",
-  idempotencyKeyHours: "Hours for which an idempotency key is kept",
-  procedureMsMax: "JavaScript time of a procedure call",
-  procedureMemoryBytesMax: "Memory of a procedure",
-  moduleLengthMax: "Characters in a module",
-  jobDataLengthMax: "Characters in a job's data",
-  liveSubscriptionsPerClientMax: "Live queries per user or token on a node",
-  consumersPerDatabaseMax: "Named change feed consumers per database",
-  tokenGrantsMax: "Grants in a token",
-};
+const COMMON_LIMITS = new Set<string>(
+  [
+    "databaseCountMax",
+    "databaseNameLengthMax",
+    "databaseUploadBytesMax",
+    "connectionCountMax",
+    "requestBodyBytesMax",
+    "statementBytesMax",
+    "parametersPerStatementMax",
+    "statementsPerBatchMax",
+    "valueBytesMax",
+    "resultRowsMax",
+    "resultBytesMax",
+    "requestMsDefault",
+    "requestMsMax",
+    "transactionIdleMsMax",
+    "transactionMsMax",
+    "transactionAloneMsMax",
+    "writeQueueLengthMax",
+    "idempotencyKeyHours",
+    "procedureMsMax",
+    "procedureMemoryBytesMax",
+    "moduleLengthMax",
+    "jobDataLengthMax",
+    "liveSubscriptionsPerClientMax",
+    "consumersPerDatabaseMax",
+    "tokenGrantsMax",
+  ] satisfies (keyof typeof LIMITS)[],
+);
+
+/** Intervals and thresholds whose value and effect are on their feature's page. Update that page when one changes. */
+const LIMITS_ON_OTHER_PAGES = new Set<string>(
+  [
+    "streamKeepaliveMs",
+    "streamUnreadyMsMax",
+    "feedWindowMs",
+    "jwksFreshMs",
+    "jwksOutageMsMax",
+    "spoolRenewalFactor",
+    "drainMsMax",
+    "diskReserveBytes",
+    "journalBytesMax",
+    "journalMsMax",
+    "journalsBytesMax",
+    "rehearsedWritesMax",
+    "rehearsedRowsMax",
+    "rowTurnMsMax",
+    "reservationMsDefault",
+    "reservationMsMax",
+    "reindexedAtOnceBytesMax",
+    "moveLockMsMax",
+    "moveSealedMsMax",
+    "relaySilenceMsMax",
+    "ownCodeBytesMax",
+    "leaseGraceMsMax",
+    "hranaLostSettingMsMax",
+    "replicaHistoryMs",
+    "pagesHoldMs",
+    "mountLeaseMs",
+    "mountStandbysMax",
+    "connectionIdleMsMax",
+    "archiveAttemptsMax",
+    "storeSilenceMs",
+    "pagesViewIdleMsMax",
+    "idempotencyQuotaFactor",
+    "idempotencyKeyBytesMin",
+    "transactionAnswersBytesMax",
+    "mysqlSchemaDatabasesMax",
+  ] satisfies (keyof typeof LIMITS)[],
+);
 
 /** Buffer sizes and step sizes that reject no request. Their comments are for contributors. */
 const INTERNAL_LIMITS = new Set<string>(
@@ -357,23 +465,27 @@ async function limitsPage(): Promise<string> {
       comments.set(name, comment);
     }
   }
-  const rows = Object.entries(LIMITS).flatMap(([name, value]) => {
+  const limits = Object.entries(LIMITS).map(([name, value]) => {
     const comment = comments.get(name);
     ok(comment !== undefined, `LIMITS.${name} needs a doc comment`);
-    return INTERNAL_LIMITS.has(name) ? [] : [[code(name), limitText(name, value), comment]];
-  });
-  const common = Object.entries(COMMON_LIMITS).map((
-    [name, label],
-  ) => [label, limitText(name, LIMITS[name as keyof typeof LIMITS]), code(name)]);
+    return { name, row: [code(name), limitText(name, value), comment] };
+  }).filter(({ name }) => !INTERNAL_LIMITS.has(name) && !LIMITS_ON_OTHER_PAGES.has(name));
+  const tableOf = (isCommon: boolean) =>
+    table(
+      ["Limit", "Value", "Description"],
+      limits.filter(({ name }) => COMMON_LIMITS.has(name) === isCommon).map(({ row }) => row),
+    );
   return page("Limits", [
     "Limits are fixed unless their description names an option. [Guarantees](../guarantees.md) covers SQL limitations.",
     "## Common limits",
     "Only disk space limits the size of a database or a SQL transaction. A small " +
     "[memory budget](nodes.md#memory-limits) lowers some of these sizes.",
-    table(["Item", "Limit", "Name"], common),
-    "## All limits",
-    "The [source](../../core/base/limits) also defines internal buffer and step sizes.",
-    table(["Limit", "Value", "Description"], rows),
+    tableOf(true),
+    "## Other limits",
+    "Each feature's reference page gives its intervals and thresholds, such as those of " +
+    "[concurrent transactions](transactions.md#concurrent-transactions) and a [mount's lease](mounts.md#the-lease). " +
+    "The [source](../../core/base/limits) defines all of them, as well as internal buffer and step sizes.",
+    tableOf(false),
   ]);
 }
 

@@ -13,7 +13,12 @@ import type { Group } from "../group/group.ts";
 import type { WriteMethod } from "../group/group_calls.ts";
 import { requireOwnPoint } from "../group/reads/arrival.ts";
 import { watchStopped } from "../group/reads/database_watches.ts";
-import { describeDatabase, describeWithHistory, FORWARDING_FAILURES } from "../group/reads/read_path.ts";
+import {
+  describeDatabase,
+  describeWithHistory,
+  forwardable,
+  FORWARDING_FAILURES,
+} from "../group/reads/read_path.ts";
 import { schemaIndexOf } from "../pages/file_shape.ts";
 import type { MemberPreferences } from "../raft/membership.ts";
 import { API_FORMATS, ResultWriters } from "../sql/results/result_formats.ts";
@@ -81,6 +86,7 @@ import type {
   CancelOutcome,
   QueryRequest,
   QueryResponse,
+  ReadConfirmation,
   Transaction,
   TransactionAccess,
   TransactionOptions,
@@ -189,7 +195,7 @@ export class Node implements NodeService {
   query(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
     if (request.isDescribed === true) return this.#query(request);
     const { traffic } = this.member;
-    const startMs = traffic.startRead();
+    const startMs = traffic.startRead(request.confirmation?.startMs);
     const answer = this.#queryIfAdmitted(trustedStatement(request));
     if (answer instanceof Promise) {
       answer.then(
@@ -200,6 +206,12 @@ export class Node implements NodeService {
       traffic.countRead(request.database, startMs);
     }
     return answer;
+  }
+
+  confirmReads(timeoutMs: Milliseconds): Promise<ReadConfirmation> | undefined {
+    // In a fleet, a query may run in another cluster, or wait for a database that arrives after the round.
+    if (this.#group.forwardsReads || this.hasFleetStore()) return undefined;
+    return this.#group.reads.confirmReads(timeoutMs);
   }
 
   #queryIfAdmitted(request: QueryRequest): QueryResponse | Promise<QueryResponse> {
@@ -214,8 +226,7 @@ export class Node implements NodeService {
       return this.#spoolAtLeader(request);
     }
     if (!this.#group.forwardsReads) return this.#group.reads.query(request);
-    const { signal: _signal, ...forwarded } = request;
-    return this.#atLeader("query", forwarded, request.timeoutMs);
+    return this.#atLeader("query", forwardable(request), request.timeoutMs);
   }
 
   /** Runs a spooled query in a read-only transaction, because a forwarded `query` call cannot be canceled. */

@@ -34,6 +34,12 @@ export interface Sql {
    */
   query(request: QueryRequest): QueryResponse | Promise<QueryResponse>;
   /**
+   * Waits for one quorum round trip on behalf of several linearizable queries, which must all have arrived before this
+   * call. Pass the result to each of them. If the round fails, each query tries again and reports its own error.
+   * @returns undefined if the queries would gain nothing from sharing a round
+   */
+  confirmReads(timeoutMs: Milliseconds): Promise<ReadConfirmation> | undefined;
+  /**
    * Returns one part of a spooled result, from whichever node holds it. Each part can be read once, in order. The
    * layout of a part depends on the result's format.
    */
@@ -90,12 +96,22 @@ export type AsOf = ({ readonly index: LogIndex } | { readonly wallMs: Millisecon
   readonly tokenCreatedMs?: Milliseconds;
 };
 
+/** The outcome of `confirmReads`. It has no meaning on another node. */
+export interface ReadConfirmation {
+  /** A query's timeout and latency count from this time. */
+  readonly startMs: Milliseconds;
+  /** The read index, or undefined if the round failed. */
+  readonly index: LogIndex | undefined;
+}
+
 export interface QueryRequest extends SqlWithOptions {
   readonly database: string;
   readonly parameters: SqlParameters;
   /** The caller of a CALL. `Access.nodeFor` always replaces it. The default is `TRUSTED_CALLER`. */
   readonly caller?: Caller | undefined;
   readonly level: ReadLevel;
+  /** For level `linearizable`, the round that the query has already waited for. */
+  readonly confirmation?: ReadConfirmation | undefined;
   /** For level `index`, the minimum index that the result must reflect. */
   readonly index?: LogIndex | undefined;
   /**

@@ -86,6 +86,14 @@ export async function queryInto(
 const levelOf = ({ defaults }: QueryTarget, { level, asOf }: QueryOptions) =>
   level ?? (asOf === undefined ? defaults.level : "as_of");
 
+/** A new string would have to be compared and copied character by character on every call. */
+let latest = { path: "", queryPath: "/query" };
+
+function queryPathOf(path: string): string {
+  if (latest.path !== path) latest = { path, queryPath: `${path}/query` };
+  return latest.queryPath;
+}
+
 export function toQueryCall(
   target: QueryTarget,
   statement: SqlStatement,
@@ -110,10 +118,15 @@ export function toQueryCall(
       as_of: asOf,
       timeout_ms: toNodeMs(remainingMs),
     });
+  const isRepeatable = typeof sql === "string" && index === undefined && asOf === undefined &&
+    (level === undefined || level === "linearizable" || level === "stale");
+  // Spreading objects is slow in Node.js 20.
+  const { timeoutMs, ownTimeoutMs, signal } = callLimits(options, defaults.timeoutMs);
   return {
     method: "POST",
-    path: `${path}/query`,
+    path: queryPathOf(path),
     body: bodyOf({}),
+    query: isRepeatable ? { sql, level, maxAgeMs, params, toNodeMs } : undefined,
     atIndex: level === "index" && index === undefined
       ? (index) => ({ body: bodyOf(index === undefined ? { level: "linearizable" } : { index }) })
       : undefined,
@@ -121,7 +134,9 @@ export function toQueryCall(
     isWrite: false,
     repeat: "always",
     purpose: level === undefined || level === "linearizable" ? "leader" : "any",
-    ...callLimits(options, defaults.timeoutMs),
+    timeoutMs,
+    ownTimeoutMs,
+    signal,
     trace,
   };
 }

@@ -16,6 +16,9 @@ export const CALL_LIMITS = {
   messageBytesMax: 128 * 1024,
   /** The maximum number of unfinished calls on a socket. The node declines further ones. */
   callsMax: 1_024,
+  /** The maximum number and total size of the statements that the node remembers for a socket. */
+  statementsMax: 256,
+  statementsBytesMax: 128 * 1024,
 } as const;
 
 /** The targets of the `POST` requests that a socket carries. Their responses are JSON, and are never streams. */
@@ -32,6 +35,10 @@ export const EntryKind = {
   part: 5,
   declined: 6,
   closing: 7,
+  // Shorter forms of a call to the query route, and of its response.
+  statement: 8,
+  query: 9,
+  result: 10,
 } as const;
 
 /** An entry's kind (1 byte), ID (4), detail (2) and payload length (4). */
@@ -40,11 +47,41 @@ export const ENTRY_HEAD_BYTES = 11;
 export interface Entry {
   readonly kind: number;
   readonly id: number;
-  /** The length of a call's head, or the status of a response. */
+  /** The length of a call's head, the number of a query's statement, or the status of a response. */
   readonly detail: number;
   /** The position of the payload in the message. */
   readonly start: number;
   readonly end: number;
+}
+
+/** The fields of a query's response besides `columns`, `types` and `rows`. A result starts with them. */
+export interface ResultFacts {
+  readonly index: number;
+  /** Infinity if it is unknown. */
+  readonly ageMs: number;
+  readonly timeMs: number;
+}
+
+export const RESULT_FACTS_BYTES = 24;
+
+export function writeResultFacts(message: DataView, at: number, { index, ageMs, timeMs }: ResultFacts): void {
+  message.setFloat64(at, index);
+  message.setFloat64(at + 8, ageMs);
+  message.setFloat64(at + 16, timeMs);
+}
+
+/** @throws InvalidMessage if the entry is too short */
+export function readResultFacts(message: DataView, { start, end }: Entry): ResultFacts {
+  if (end - start < RESULT_FACTS_BYTES) throw new InvalidMessage("a result is too short");
+  return {
+    index: message.getFloat64(start),
+    ageMs: message.getFloat64(start + 8),
+    timeMs: message.getFloat64(start + 16),
+  };
+}
+
+export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
 }
 
 /** Writes an entry's head before its payload. */

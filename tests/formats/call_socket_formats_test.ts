@@ -23,7 +23,12 @@ function payloadsOf(frame: Uint8Array, isMasked: boolean): string[] {
 Deno.test("the call socket's name and limits match version 1", () => {
   deepStrictEqual(
     [CALLS_PATH, CALLS_PROTOCOL, CALL_LIMITS],
-    ["/v1/calls", "walraft-calls1", { messageBytesMax: 131_072, callsMax: 1_024 }],
+    ["/v1/calls", "walraft-calls1", {
+      messageBytesMax: 131_072,
+      callsMax: 1_024,
+      statementsMax: 256,
+      statementsBytesMax: 131_072,
+    }],
   );
 });
 
@@ -32,6 +37,8 @@ Deno.test("the client writes the golden calls", () => {
   writer.addCall({ id: 1, head: "/v1/databases/a/query", body: '{"sql":"SELECT \'é\'"}', token: "first" });
   writer.addCall({ id: 258, head: "/v1/databases/a/call/m/p?timeout_ms=5 key", body: "7", token: "second" });
   writer.addCancel(258);
+  const query = { sql: "SELECT ?", level: "stale", maxAgeMs: 9 };
+  writer.addCall({ id: 259, head: "/v1/databases/a/query", body: " 50 [1]", query, token: "second" });
   deepStrictEqual(payloadsOf(writer.take(), true), [CALLS]);
 });
 
@@ -41,8 +48,10 @@ Deno.test("the node reads the golden calls, and writes the golden responses", as
   connection.onWrite = (frame) => void written.push(...payloadsOf(frame, false));
   const seen: unknown[] = [];
   const socket = new ServedSocket(connection, { headers: new Map([["authorization", "Bearer first"]]) }, {
-    handle({ path, query, headers, body }) {
+    handle({ path, query, headers, body, repeated }) {
       seen.push([path, query, headers.get("authorization"), headers.get("idempotency-key"), body.length]);
+      const facts = { index: 7, ageMs: 0.5, timeMs: 2 };
+      if (repeated !== undefined) return { status: 200, headers: [], body: ['"rows":[]'], facts };
       return query === "" ? { status: 200, headers: [], body: ['{"rows":[]}'] } : new Promise(() => {});
     },
     isShed: () => true,
@@ -55,6 +64,7 @@ Deno.test("the node reads the golden calls, and writes the golden responses", as
   deepStrictEqual(seen, [
     ["/v1/databases/a/query", "", "Bearer first", undefined, 21],
     ["/v1/databases/a/call/m/p", "timeout_ms=5", "Bearer second", "key", 1],
+    ["/v1/databases/a/query", "", "Bearer second", undefined, 94],
   ]);
   deepStrictEqual(written, RESPONSES.slice(0, 1));
 });
@@ -64,7 +74,8 @@ Deno.test("the golden responses have every kind of entry", () => {
   for (const hex of RESPONSES) log.push(frameOf(Opcode.binary, Uint8Array.fromHex(hex)));
   deepStrictEqual(log.entries, [
     [EntryKind.response, 1, 200, '{"rows":[]}'],
-    [EntryKind.closing, 258, 0, ""],
+    [EntryKind.result, 259, 200, '@\x1c\0\0\0\0\0\0?\ufffd\0\0\0\0\0\0@\0\0\0\0\0\0\0"rows":[]'],
+    [EntryKind.closing, 259, 0, ""],
     [EntryKind.part, 2, 200, "{"],
     [EntryKind.declined, 3, 0, ""],
   ]);

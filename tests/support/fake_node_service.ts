@@ -84,6 +84,8 @@ export class FakeNodeService implements NodeService {
     return { fields: encodeFields(this.queryFields, request.format), index: 12, ageMs: 0 };
   }
 
+  confirmReads(): undefined {}
+
   /** Sends one result, because the fake's databases never change. */
   live(request: LiveRequest, listener: LiveListener): () => void {
     let isStopped = false;

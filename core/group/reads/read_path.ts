@@ -19,7 +19,7 @@ import { IndexWaiters } from "./index_waiters.ts";
 import { droppedBeforeToken, isHiddenInLog } from "./name_history.ts";
 import type { ReadGate } from "./read_gate.ts";
 import type { DatabaseDescription } from "../../service/databases.ts";
-import type { AsOf, QueryRequest, QueryResponse, ReadLevel } from "../../service/sql.ts";
+import type { AsOf, QueryRequest, QueryResponse, ReadConfirmation, ReadLevel } from "../../service/sql.ts";
 
 interface ReadPathDeps {
   readonly store: PageStore;
@@ -113,8 +113,9 @@ export class ReadPath {
   }
 
   async #queryLater(request: QueryRequest): Promise<QueryResponse> {
-    const { level, index, maxAgeMs, asOf = { index: 0 } } = request;
-    const deadlineMs = this.#deps.clock.nowMs() + (request.spooling?.stallMs ?? request.timeoutMs);
+    const { level, confirmation, asOf = { index: 0 } } = request;
+    const startMs = confirmation?.startMs ?? this.#deps.clock.nowMs();
+    const deadlineMs = startMs + (request.spooling?.stallMs ?? request.timeoutMs);
     if (level === "as_of") {
       return await this.#queryExecutor(
         request,
@@ -124,9 +125,9 @@ export class ReadPath {
     }
     // A moved query cannot be canceled, and a spooled one may run for a long time.
     let isMovable = request.spooling === undefined;
-    let reaching = this.reach(level, index, maxAgeMs, deadlineMs, isMovable);
+    let reaching = this.#reachFor(request, deadlineMs, isMovable);
     let ahead: QueryAhead | undefined;
-    if (level === "linearizable" && this.#deps.gate.hasLoneRead) {
+    if (level === "linearizable" && confirmation === undefined && this.#deps.gate.hasLoneRead) {
       [ahead] = await Promise.all([this.#queryAhead(request), reaching]);
     }
     while (await reaching === "moved") {
@@ -137,13 +138,23 @@ export class ReadPath {
         // A result that exceeds the limit for calls between nodes can only be read here.
         isMovable = error.details.limit === undefined;
       }
-      reaching = this.reach(level, index, maxAgeMs, deadlineMs, isMovable);
+      reaching = this.#reachFor(request, deadlineMs, isMovable);
     }
     // If nothing was published during the round, running the query again would read the same state.
     if (ahead?.index === this.#deps.store.publishedIndex && request.signal?.aborted !== true) {
       return { fields: ahead.accept(), index: ahead.index, ageMs: 0 };
     }
     return this.#queryInline(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
+  }
+
+  #reachFor(
+    { level, confirmation, index, maxAgeMs }: QueryRequest,
+    deadlineMs: Milliseconds,
+    isMovable: boolean,
+  ): Promise<unknown> | undefined {
+    if (confirmation?.index === undefined) return this.reach(level, index, maxAgeMs, deadlineMs, isMovable);
+    this.#deps.watch();
+    return this.#published(confirmation.index, deadlineMs, isMovable);
   }
 
   /** Runs a query inline while its round's messages travel, unless a commit is likely to outdate the result. */
@@ -158,10 +169,10 @@ export class ReadPath {
     return accept && { index, accept };
   }
 
-  #queryLeader({ signal, ...request }: QueryRequest, deadlineMs: Milliseconds): Promise<QueryResponse> {
+  #queryLeader(request: QueryRequest, deadlineMs: Milliseconds): Promise<QueryResponse> {
     const { calls, driver, clock } = this.#deps;
-    if (signal?.aborted) throw new NodeError("cancelled", "The query was cancelled");
-    return calls.to(driver.leader, "query", request, Math.max(1, deadlineMs - clock.nowMs()));
+    if (request.signal?.aborted) throw new NodeError("cancelled", "The query was cancelled");
+    return calls.to(driver.leader, "query", forwardable(request), Math.max(1, deadlineMs - clock.nowMs()));
   }
 
   /** Runs the query inline at the published index. Returns undefined if it needs an executor. */
@@ -223,6 +234,18 @@ export class ReadPath {
     return this.#deps.gate.confirm(deadlineMs);
   }
 
+  /** See `Sql.confirmReads`. */
+  confirmReads(timeoutMs: Milliseconds): Promise<ReadConfirmation> | undefined {
+    const { gate, clock, watch } = this.#deps;
+    if (gate.confirmed !== undefined) return undefined;
+    watch();
+    const startMs = clock.nowMs();
+    return gate.confirm(startMs + timeoutMs).then(
+      (index) => ({ startMs, index }),
+      () => ({ startMs, index: undefined }),
+    );
+  }
+
   /** Resolves once everything committed before the call is published on this node. */
   catchUp(deadlineMs: Milliseconds): Promise<unknown> {
     return this.reach("linearizable", undefined, undefined, deadlineMs);
@@ -264,11 +287,11 @@ export class ReadPath {
     }
   }
 
-  #isReached({ level, index = 0, maxAgeMs = Infinity }: QueryRequest): boolean {
+  #isReached({ level, confirmation, index = 0, maxAgeMs = Infinity }: QueryRequest): boolean {
     const { gate, store } = this.#deps;
     switch (level) {
       case "linearizable":
-        return (gate.confirmed ?? Infinity) <= store.publishedIndex;
+        return (confirmation?.index ?? gate.confirmed ?? Infinity) <= store.publishedIndex;
       case "index":
         return index <= store.publishedIndex;
       case "stale":
@@ -417,6 +440,13 @@ export class ReadPath {
   #ageMs(level: ReadLevel): Milliseconds {
     return level === "linearizable" ? 0 : this.age.ms;
   }
+}
+
+/** Returns a query without the fields that only this node can use. */
+export function forwardable(
+  { signal: _signal, confirmation: _confirmation, ...request }: QueryRequest,
+): Omit<QueryRequest, "signal" | "confirmation"> {
+  return request;
 }
 
 export function notFound(name: string): NodeError {

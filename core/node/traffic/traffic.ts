@@ -62,11 +62,14 @@ export class Traffic {
     this.#databases = new BusyDatabases(nowMs, (name) => deps.store.find(name) !== undefined);
   }
 
-  /** @returns the start time to pass to `countRead`, or undefined if this read is not sampled */
-  startRead(): Milliseconds | undefined {
+  /**
+   * @param startMs when the read started, if that was before this call
+   * @returns the start time to pass to `countRead`, or undefined if this read is not sampled
+   */
+  startRead(startMs?: Milliseconds): Milliseconds | undefined {
     const { count } = this.#reads;
     const isTimed = count < ALL_TIMED_MAX || count % SAMPLE_EVERY === 0;
-    return isTimed ? this.#deps.clock.nowMs() : undefined;
+    return isTimed ? startMs ?? this.#deps.clock.nowMs() : undefined;
   }
 
   countRead(database: string, startMs: Milliseconds | undefined): void {

@@ -29,6 +29,8 @@ export interface Call extends CallLimits {
    * a timeout.
    */
   readonly body?: (remainingMs: number) => string | Uint8Array | Blob | ReadableStream<Uint8Array>;
+  /** Set if the body is a query's. A call socket then sends the parts that stay the same only once. */
+  readonly query?: QueryParts | undefined;
   readonly contentType?: string;
   /** The response type to request. Defaults to JSON. */
   readonly accept?: string;
@@ -80,7 +82,21 @@ export interface Call extends CallLimits {
   readonly trace?: CallTrace | undefined;
 }
 
+export interface QueryParts {
+  readonly sql: string;
+  readonly level: string | undefined;
+  readonly maxAgeMs: number | undefined;
+  /** The encoded parameters. */
+  readonly params: object | undefined;
+  /** Converts the call's remaining time to `timeout_ms`. */
+  readonly toNodeMs: (remainingMs: number) => number;
+}
+
 export type Json = { readonly [name: string]: unknown };
+
+export interface BodyParser {
+  parse(text: string): unknown;
+}
 
 export interface Attempt {
   readonly url: string;
@@ -254,7 +270,12 @@ function toRequest(
 }
 
 /** @throws WalraftError unless the response is a result */
-export function toResponse(attempt: Attempt, status: number, text: string): Json {
+export function toResponse(
+  attempt: Attempt,
+  status: number,
+  text: string,
+  parser: BodyParser = JSON,
+): Json {
   const { method, openSink } = attempt.call;
   // A proxy that drops the body would otherwise produce a result with no rows.
   if (text === "" && status === 200 && method === "POST" && openSink === undefined) {
@@ -262,7 +283,7 @@ export function toResponse(attempt: Attempt, status: number, text: string): Json
   }
   let value: unknown;
   try {
-    value = text === "" ? {} : JSON.parse(attempt.call.marksReals ? markReals(text) : text);
+    value = text === "" ? {} : parser.parse(attempt.call.marksReals ? markReals(text) : text);
   } catch (cause) {
     throw invalidResponse(attempt, status, "is not JSON", cause);
   }

@@ -89,6 +89,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   statistics: "state",
   clusterStatistics: "token",
   query: "statement",
+  confirmReads: "token",
   // Only an authorized query returns a result's id, and protocols never accept one from a client.
   readSpooled: "token",
   closeSpooled: "nothing",

@@ -23,7 +23,7 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  */
 export function decodeJsonBody(bytes: Uint8Array): unknown {
   const text = decodeUtf8(bytes);
-  const plain = parsePlainObject(text);
+  const plain = parsePlain(text);
   if (plain !== undefined) return plain;
   const reader = new JsonReader(text, new ValueBudget());
   const value = reader.read(0);
@@ -37,11 +37,15 @@ const SPECIAL_NUMBER = /[:,[]\s*-?(?:\d+[.eE]|\d{16})/;
 const PLAIN_LENGTH_MAX = 16 * 1024;
 
 /** `JSON.parse` is several times faster than `JsonReader`. Returns undefined unless both would give the same result. */
-function parsePlainObject(text: string): object | undefined {
-  if (text.length > PLAIN_LENGTH_MAX || text[0] !== "{" || SPECIAL_NUMBER.test(text)) return undefined;
+function parsePlain(text: string): object | undefined {
+  if (text.length > PLAIN_LENGTH_MAX || (text[0] !== "{" && text[0] !== "[") || SPECIAL_NUMBER.test(text)) {
+    return undefined;
+  }
   try {
     const value: object = JSON.parse(text);
-    return isWithinDepth(value, LIMITS.requestDepthMax) ? value : undefined;
+    const isShallow = text.length <= 2 * LIMITS.requestDepthMax ||
+      isWithinDepth(value, LIMITS.requestDepthMax);
+    return isShallow ? value : undefined;
   } catch {
     return undefined;
   }
@@ -52,10 +56,17 @@ function isWithinDepth(value: unknown, depth: number): boolean {
   return depth > 0 && Object.values(value).every((inner) => isWithinDepth(inner, depth - 1));
 }
 
+/** Up to this length, copying characters is faster than a call to the runtime's decoder. */
+const SHORT_BYTES_MAX = 48;
+const isAscii = (byte: number): boolean => byte < 0x80;
+
 /** Throws NodeError bad_request if the body is empty or is not valid UTF-8. */
 export function decodeUtf8(bytes: Uint8Array): string {
   if (bytes.length === 0) {
     throw new NodeError("bad_request", "Cannot read the body: it is empty; send a JSON object");
+  }
+  if (bytes.length <= SHORT_BYTES_MAX && bytes.every(isAscii)) {
+    return String.fromCharCode.apply(null, bytes as unknown as number[]);
   }
   try {
     return strictUtf8.decode(bytes);

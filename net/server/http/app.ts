@@ -14,6 +14,7 @@ import { acceptedFormat } from "./response_encoding.ts";
 import { bearerToken, requireLocalClient } from "./auth.ts";
 import { type AppDeps, type ClientMatch, Exchange, requireCluster } from "./exchange.ts";
 import { acceptCalls, asksForCalls } from "./call_socket/handshake.ts";
+import { RepeatedQueries } from "./call_socket/repeated_queries.ts";
 import { CrossOrigin } from "./cors.ts";
 import { EventStreams } from "./event_streams.ts";
 import { errorResponse } from "./error_response.ts";
@@ -189,6 +190,7 @@ class App {
   readonly #events: EventSink | undefined;
   #hasReportedEmptyKey = false;
   readonly #crossOrigin: CrossOrigin;
+  readonly #repeated: RepeatedQueries;
   readonly #allowsProxies: boolean;
   readonly #extensions: readonly HttpExtension[];
 
@@ -217,6 +219,11 @@ class App {
       requestBodyBytesMax: options.requestBodyBytesMax ?? LIMITS.requestBodyBytesMax,
       uploadBytesMax: options.uploadBytesMax ?? LIMITS.databaseUploadBytesMax,
     };
+    this.#repeated = new RepeatedQueries(this.#deps, {
+      authenticate: (request) => this.#authenticate(request),
+      serveOrdinarily: (request, startMs) => this.#handle(request, startMs),
+      serveQuery: (request, startMs, run) => this.#serveQuery(request, startMs, run),
+    });
     this.#events = options.events;
     this.#extensions = options.extensions ?? [];
     this.#allowsProxies = options.allowsProxies ?? false;
@@ -228,8 +235,27 @@ class App {
   }
 
   handle(request: HttpRequest): MaybePromise<HttpResponse> {
-    const { metrics, clock } = this.#deps;
-    const startMs = request.arrivedMs ?? clock.nowMs();
+    const startMs = request.arrivedMs ?? this.#deps.clock.nowMs();
+    this.#deps.metrics.inFlight++;
+    const { repeated } = request;
+    return repeated === undefined
+      ? this.#handle(request, startMs)
+      : this.#repeated.serve(request, repeated, startMs);
+  }
+
+  #serveQuery(
+    request: HttpRequest,
+    startMs: number,
+    run: () => MaybePromise<HttpResponse>,
+  ): MaybePromise<HttpResponse> {
+    return attempt(
+      run,
+      (response) => this.#finish(request, "query", startMs, response),
+      (error) => this.#finish(request, "query", startMs, this.#reject(request, "query", error)),
+    );
+  }
+
+  #handle(request: HttpRequest, startMs: number): MaybePromise<HttpResponse> {
     let label: RouteLabel = "unmatched";
     const serve = (match: Admitted): MaybePromise<HttpResponse> => {
       label = "extension" in match ? match.extension.name : match.route.id;
@@ -238,7 +264,6 @@ class App {
     const route = (): MaybePromise<HttpResponse> =>
       (request.path === "*" ? SERVER_OPTIONS : this.#crossOrigin.preflight(request)) ??
         andThen(this.#admit(request), serve);
-    metrics.inFlight++;
     return attempt(
       () => andThen(this.#crossOrigin.prepare(request), route),
       (response) => this.#finish(request, label, startMs, response),
@@ -250,7 +275,7 @@ class App {
     const { metrics, clock, space } = this.#deps;
     space.release(request);
     metrics.inFlight--;
-    metrics.countRequest(label, response.status, clock.nowMs() - startMs);
+    metrics.countRequest(label, response.status, response.facts?.timeMs ?? clock.nowMs() - startMs);
     const added = this.#crossOrigin.headers(request);
     if (added === undefined || request.method === "OPTIONS") return response;
     return { ...response, headers: [...response.headers, ...added] };
@@ -272,8 +297,7 @@ class App {
     if (open !== undefined) return open;
     const upgrade = this.#upgrade(request);
     if (upgrade !== undefined) return upgrade;
-    if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
-    const principal = this.#access.admit(bearerToken(request));
+    const principal = this.#authenticate(request);
     const serve = (principal: Principal): Admitted => {
       request.admit?.();
       const extended = this.#serveExtension(request, principal, false);
@@ -282,6 +306,11 @@ class App {
       return { ...match, principal };
     };
     return andThen(principal, serve);
+  }
+
+  #authenticate(request: HttpRequest): MaybePromise<Principal> {
+    if (this.#access.isOpen) requireLocalClient(request, this.#allowsProxies);
+    return this.#access.admit(bearerToken(request));
   }
 
   #serveExtension(request: HttpRequest, principal: Principal, isPublic: boolean): ExtensionMatch | undefined {

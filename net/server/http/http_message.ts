@@ -1,6 +1,7 @@
 /** Requests and responses as plain values, so that the application can be tested without a socket. */
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
+import type { ResultFacts } from "../../common/call_messages.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { HttpVersion } from "./head_parser.ts";
 import type { BodySpace } from "./read_body.ts";
@@ -25,6 +26,23 @@ export interface RequestConnection {
   onClose?: (wasDropped: boolean) => void;
 }
 
+/** A query whose client sent the rest of the body earlier. The parts are not validated. */
+export interface RepeatedQuery {
+  /** A JSON object. All queries of one statement share this array. */
+  readonly statement: Uint8Array;
+  /** The JSON of `params`. */
+  readonly params: Uint8Array;
+  readonly timeoutMs: Milliseconds;
+  readonly group: QueryGroup;
+}
+
+/** Consecutive queries that have the same headers, and arrived in one message. */
+export interface QueryGroup {
+  readonly isAlone: boolean;
+  /** Receives the response to a query for which the handler returned `DEFERRED`. The promise must not reject. */
+  respond(request: HttpRequest, response: MaybePromise<HttpResponse>): void;
+}
+
 export interface HttpRequest {
   readonly version: HttpVersion;
   /** The method exactly as sent, since methods are case-sensitive. */
@@ -40,6 +58,8 @@ export interface HttpRequest {
    * response.
    */
   readonly body: Uint8Array | BodyReader;
+  /** The parts of the body, if the request is a call socket's query. Using them is faster than reading `body`. */
+  readonly repeated?: RepeatedQuery | undefined;
   readonly connection?: RequestConnection | undefined;
   /** When the head was fully received, by the server's clock. */
   readonly arrivedMs?: Milliseconds;
@@ -101,6 +121,8 @@ export interface HttpResponse {
    * the commit to the response.
    */
   readonly committedMs?: Milliseconds | undefined;
+  /** Set in the short response to a `RepeatedQuery`. The body then has only `columns`, `types` and `rows`. */
+  readonly facts?: ResultFacts | undefined;
 }
 
 /**
@@ -128,6 +150,12 @@ export interface HttpExtension {
 export type AdmitClient = (token: string | undefined) => Promise<Principal>;
 
 export type HttpHandler = (request: HttpRequest) => MaybePromise<HttpResponse>;
+
+/**
+ * Stands in for a promise of the response to a `RepeatedQuery`. With promises, no response could be sent until the
+ * queries of every waiting group had run, and the client would be idle meanwhile.
+ */
+export const DEFERRED: HttpResponse = { status: 102, headers: [], body: [] };
 
 export function isStream(body: ResponseBody): body is StreamBody {
   return "chunks" in body;

@@ -8,8 +8,10 @@ const OWN_PATH = /^\/v1\/databases\/[^/]+\/(?:query|execute|batch)$/;
  * Whether a serving process handles the request itself. It relays those that need state in the main process: a
  * budget for a large or compressed body, a live query, or the cluster's origins for a web page.
  */
-export function isOwn({ method, path, headers, body }: HttpRequest): boolean {
+export function isOwn(request: HttpRequest): boolean {
+  const { method, path, headers, repeated } = request;
+  if (repeated !== undefined) return !headers.has("origin");
   return method === "POST" && OWN_PATH.test(path) &&
-    (body.length ?? Infinity) <= LIMITS.connectionBufferBytes &&
+    (request.body.length ?? Infinity) <= LIMITS.connectionBufferBytes &&
     !headers.has("content-encoding") && !headers.has("origin") && !acceptsEvents(headers.get("accept"));
 }

@@ -76,9 +76,11 @@ export class ServingAccess extends Access {
   }
 
   override nodeFor(principal: Principal): NodeService {
-    const node: Pick<NodeService, "clusterId" | "query" | "write"> = {
+    const node: Pick<NodeService, "clusterId" | "query" | "confirmReads" | "write"> = {
       clusterId: this.#deps.clusterId,
       query: (request) => this.#query(request, principal as Admitted),
+      // `BorrowedViews` already shares one request among the reads of a turn.
+      confirmReads: () => undefined,
       write: (request) => this.#write(request, principal as Admitted),
     };
     return node as NodeService;

@@ -1,5 +1,14 @@
 /** The client's end of a call socket. It only moves requests and responses; `SocketAttempt` decides their outcome. */
-import { CALL_LIMITS, type Entry, EntryKind, readEntries } from "../../../common/call_messages.ts";
+import {
+  CALL_LIMITS,
+  type Entry,
+  EntryKind,
+  readEntries,
+  readResultFacts,
+  RESULT_FACTS_BYTES,
+  type ResultFacts,
+  viewOf,
+} from "../../../common/call_messages.ts";
 import { CallTable } from "../../../common/call_table.ts";
 import {
   closeFrame,
@@ -10,6 +19,7 @@ import {
 } from "../../../common/websocket_frames.ts";
 import type { Runtime } from "../runtime.ts";
 import { CallWriter, nextMask, type OutgoingCall } from "./call_writer.ts";
+import type { SentStatement } from "./sent_statements.ts";
 
 /** An upgraded connection. Its owner passes the input to `onData`, and the end to `onClosed`. */
 export interface Wire {
@@ -25,14 +35,17 @@ export interface Wire {
   destroy(): void;
 }
 
-/** A call that waits for its response. After `onResponse`, `onUnserved` or `onLost`, it gets no further events. */
+/** A call that waits for its response. After `onResponse`, `onResult`, `onUnserved` or `onLost`, it gets no further events. */
 export interface Waiter extends OutgoingCall {
-  /** The socket sets these two fields. */
+  /** The socket sets these three fields. */
   id: number;
   isSent: boolean;
+  statement?: SentStatement | undefined;
   onPart(status: number, bytes: Uint8Array): void;
   /** Receives the last part of the response. */
   onResponse(status: number, bytes: Uint8Array): void;
+  /** Receives the short form of a query's response. */
+  onResult(statement: SentStatement, facts: ResultFacts, fields: Uint8Array): void;
   /** The node certainly has not started the call, and never will. */
   onUnserved(): void;
   onLost(error: Error): void;
@@ -153,17 +166,31 @@ export class CallSocket {
 
   #onFrame(opcode: number, payload: Uint8Array): void {
     if (this.#state === "closed") return;
-    if (opcode === Opcode.binary) { for (const entry of readEntries(payload)) this.#onEntry(payload, entry); }
+    if (opcode === Opcode.binary) this.#onMessage(payload);
     else if (opcode === Opcode.ping) this.#sendControl(Opcode.pong, payload);
     else if (opcode === Opcode.close) this.onClosed(new Error("other side closed"));
   }
 
-  #onEntry(message: Uint8Array, { kind, id, detail, start, end }: Entry): void {
+  #onMessage(message: Uint8Array): void {
+    const view = viewOf(message);
+    for (const entry of readEntries(message)) this.#onEntry(message, view, entry);
+  }
+
+  #onResult(message: Uint8Array, view: DataView, entry: Entry, waiter: Waiter): void {
+    if (waiter.statement === undefined) throw new InvalidMessage("a result has no query");
+    const facts = readResultFacts(view, entry);
+    this.#remove(entry.id);
+    waiter.onResult(waiter.statement, facts, message.subarray(entry.start + RESULT_FACTS_BYTES, entry.end));
+  }
+
+  #onEntry(message: Uint8Array, view: DataView, entry: Entry): void {
+    const { kind, id, detail, start, end } = entry;
     if (kind === EntryKind.closing) return this.#onClosing(id);
     // The call may have been canceled.
     const waiter = this.#waiters.get(id);
     if (id > this.#lastId || waiter?.isSent === false) throw new InvalidMessage("a response has no call");
-    if (kind === EntryKind.response) this.#remove(id)?.onResponse(detail, message.subarray(start, end));
+    if (kind === EntryKind.result) waiter && this.#onResult(message, view, entry, waiter);
+    else if (kind === EntryKind.response) this.#remove(id)?.onResponse(detail, message.subarray(start, end));
     else if (kind === EntryKind.part) waiter?.onPart(detail, message.subarray(start, end));
     else if (kind === EntryKind.declined) this.#giveBack(id);
     else throw new InvalidMessage(`an entry has the unknown kind ${kind}`);
@@ -220,7 +247,7 @@ export class CallSocket {
       for (; count < this.#unsent.length && !writer.isFull; count++) {
         const waiter = this.#unsent[count]!;
         waiter.isSent = true;
-        writer.addCall(waiter);
+        waiter.statement = writer.addCall(waiter);
       }
       if (writer.isEmpty) return;
       this.#unsent = this.#unsent.slice(count);

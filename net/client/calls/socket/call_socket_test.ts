@@ -13,12 +13,13 @@ import {
 import { sized } from "../../../../tests/support/rotation.ts";
 import { answer } from "../../../../tests/support/scripted_node.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { CALL_LIMITS, EntryKind } from "../../../common/call_messages.ts";
+import { CALL_LIMITS, EntryKind, RESULT_FACTS_BYTES } from "../../../common/call_messages.ts";
 import { closeFrame, frameOf, Opcode } from "../../../common/websocket_frames.ts";
 import type { CallReport } from "../../call_reports.ts";
 import { Client, type ClientOptions } from "../../client.ts";
 import { isWalraftError } from "../../walraft_error.ts";
 import { CallSocket, IDLE_MS } from "./call_socket.ts";
+import { STATEMENT_LENGTH_MAX } from "./call_writer.ts";
 
 const UNKEYED = { idempotencyKey: false } as const;
 const resultOf = (value: unknown) => JSON.stringify({ columns: ["a"], rows: [[value]] });
@@ -27,6 +28,13 @@ const response = (id: number, value: unknown = id): PlainEntry => [
   id,
   200,
   resultOf(value),
+];
+
+const result = (id: number): PlainEntry => [
+  EntryKind.result,
+  id,
+  200,
+  `${"\0".repeat(RESULT_FACTS_BYTES)}"columns":["a"],"types":[null],"rows":[[1]]`,
 ];
 
 /** Waits until a call that was just made has been sent. */
@@ -57,6 +65,7 @@ function open(options: ClientOptions = {}, url = "http://a") {
     read: (own = {}) => db.first("SELECT 1", [], own).then((row) => row!.a),
     write: (own = {}) => db.execute("DELETE FROM t", [], { ...UNKEYED, ...own }),
     reply: (...entries: PlainEntry[]) => socket.onData(frameOf(Opcode.binary, messageOf(...entries))),
+    callCount: () => sent.entries.filter(([kind]) => kind !== EntryKind.statement).length,
     paths: () => reports.map(({ transport, httpReason }) => httpReason ?? transport),
     async advance(ms: number): Promise<void> {
       for (let passed = 0; passed < ms; passed += 250) await setImmediate(runtime.advance(250));
@@ -69,7 +78,7 @@ Deno.test("concurrent calls share a message, end in any order, and only they kee
   equal(s.wire.keepsProcessAlive, false);
   const calls = [s.read(), s.read()];
   await turns();
-  deepStrictEqual([s.sent.messageCount, s.sent.entries.length, s.runtime.timerCount], [1, 2, 1]);
+  deepStrictEqual([s.sent.messageCount, s.callCount(), s.runtime.timerCount], [1, 2, 1]);
   s.reply(response(2));
   deepStrictEqual([await calls[1], s.wire.keepsProcessAlive], [2, true]);
   const text = new TextEncoder().encode(resultOf("é"));
@@ -86,19 +95,21 @@ Deno.test("a token is sent when it changes, also from a token function", async (
   const s = open({ token: () => tokens.shift() });
   for (let count = 0; count < 4; count++) void s.read();
   await turns();
-  const kinds = s.sent.entries.map(([kind, , , payload]) => kind === EntryKind.token ? payload : "call");
-  deepStrictEqual(kinds, ["a", "call", "call", "b", "call", "", "call"]);
+  const kinds = s.sent.entries.map(([kind, , , payload]) => kind === EntryKind.token ? payload : kind);
+  const { statement, query } = EntryKind;
+  deepStrictEqual(kinds, ["a", statement, query, query, "b", query, "", query]);
 });
 
 Deno.test("messages stay within their limit, and calls beyond the socket's limit use HTTP", async () => {
   const s = open();
-  for (let count = 0; count < 40; count++) void s.db.query("SELECT ?", ["€".repeat(16_000)]);
+  const escaped = "\u0001".repeat(STATEMENT_LENGTH_MAX - 2);
+  for (let count = 0; count < 40; count++) void s.db.query(`${count}${escaped}`, ["€".repeat(16_000)]);
   for (let count = 40; count < CALL_LIMITS.callsMax; count++) void s.read();
   ok(s.sent.entries.length > 1_000, "full messages do not wait for the end of the turn");
   deepStrictEqual([await s.read(), s.paths()], ["http", ["busy"]]);
   await turns();
-  equal(s.sent.entries.length, CALL_LIMITS.callsMax);
-  ok(s.sent.entries.slice(0, 40).every(([, , , payload]) => payload.endsWith("}")));
+  equal(s.callCount(), CALL_LIMITS.callsMax);
+  ok(s.sent.entries.slice(0, 80).every(([, , , payload], at) => payload.endsWith(at % 2 === 0 ? "}" : "]")));
 });
 
 Deno.test("onCall gives the reason for using HTTP", async () => {
@@ -185,7 +196,7 @@ Deno.test("calls that the node did not start go over HTTP, within the same attem
   deepStrictEqual([await s.read(), s.posts.length, s.connection.isClosed], ["http", 4, false]);
   s.reply(response(1));
   deepStrictEqual((await started).rows, [{ a: 1 }]);
-  deepStrictEqual([s.sent.entries.length, s.sent.controls], [4, [[Opcode.close, 0x03, 0xe8]]]);
+  deepStrictEqual([s.callCount(), s.sent.controls], [4, [[Opcode.close, 0x03, 0xe8]]]);
   equal(s.connection.isClosed, true);
 });
 
@@ -256,11 +267,11 @@ Deno.test("a response over answerBytesMax is canceled at its first excess part",
   s.reply([EntryKind.part, 1, 200, "x".repeat(11)]);
   await rejects(call, /larger than 10 bytes/);
   await turns();
-  equal(s.sent.entries[1]![0], EntryKind.cancel);
+  equal(s.sent.entries.at(-1)![0], EntryKind.cancel);
 });
 
 Deno.test("a response to a call that was not sent breaks the socket", async () => {
-  for (const entry of [response(2), response(3), [EntryKind.call, 1] as const]) {
+  for (const entry of [response(2), response(3), [EntryKind.call, 1] as const, result(1)]) {
     const s = open();
     const sent = s.write();
     await turns();
@@ -273,15 +284,22 @@ Deno.test("a response to a call that was not sent breaks the socket", async () =
 
 Deno.test("after corrupt input, every call ends with a result or a WalraftError", async () => {
   const random = new SeededRandom(1);
-  const valid = messageOf([EntryKind.part, 1, 200, "{"], [EntryKind.response, 1, 200, "}"], [
-    EntryKind.response,
-    2,
-    400,
-    '{"error":{"code":"a"}}',
-  ], [EntryKind.closing, 2]);
+  const valid = messageOf(
+    [EntryKind.part, 1, 200, "{"],
+    [EntryKind.response, 1, 200, "}"],
+    [
+      EntryKind.response,
+      2,
+      400,
+      '{"error":{"code":"a"}}',
+    ],
+    result(3),
+    result(4),
+    [EntryKind.closing, 4],
+  );
   for (let round = 0; round < sized(300, 50_000); round++) {
     const s = open();
-    const calls = Promise.allSettled([s.write(), s.write(), s.write()]);
+    const calls = Promise.allSettled([s.write(), s.write(), s.db.query("a"), s.db.query("a"), s.write()]);
     await turns();
     const isFrame = random.chance(0.2);
     const frame = frameOf(Opcode.binary, isFrame ? valid : mutated(valid, random));

@@ -1,19 +1,24 @@
 /** Encodes a socket's entries into messages. */
 import { CALL_LIMITS, ENTRY_HEAD_BYTES, EntryKind, writeEntryHead } from "../../../common/call_messages.ts";
 import { FRAME_HEAD_BYTES_MAX, frameAround, Opcode } from "../../../common/websocket_frames.ts";
+import { type SentStatement, SentStatements, type Statement } from "./sent_statements.ts";
 
 export interface OutgoingCall {
   readonly id: number;
   /** The target, followed by a space and the idempotency key if there is one. It must be ASCII. */
   readonly head: string;
+  /** For a query, this is its timeout and its parameters, each after a space. */
   readonly body: string;
+  readonly query?: Statement | undefined;
   readonly token: string | undefined;
 }
 
 /** A call whose head, body and token together are longer than this uses HTTP. */
 export const CALL_LENGTH_MAX = 16 * 1024;
-/** Below this size, a message has space for any call as UTF-8. */
-const FULL_BYTES = CALL_LIMITS.messageBytesMax - 4 * CALL_LENGTH_MAX;
+/** Longer SQL is sent with each call. */
+export const STATEMENT_LENGTH_MAX = 4 * 1024;
+/** Below this size, a message has space for any call as UTF-8, and for its statement with every character escaped. */
+const FULL_BYTES = CALL_LIMITS.messageBytesMax - 4 * CALL_LENGTH_MAX - 7 * STATEMENT_LENGTH_MAX;
 
 /** All sockets share these. They are created on first use, because a procedure can import this module. */
 let scratch: Uint8Array | undefined;
@@ -35,6 +40,8 @@ export class CallWriter {
   /** The token that the node uses for the next call. */
   #token: string | undefined;
 
+  readonly #statements = new SentStatements();
+
   /** @param token the handshake's token */
   constructor(token: string | undefined) {
     this.#token = token;
@@ -48,10 +55,22 @@ export class CallWriter {
     return this.#end >= FULL_BYTES;
   }
 
-  addCall({ id, head, body, token }: OutgoingCall): void {
+  /** Returns the statement that a query uses. */
+  addCall({ id, head, body, query, token }: OutgoingCall): SentStatement | undefined {
     if (token !== this.#token) this.#add(EntryKind.token, 0, 0, token ?? "");
     this.#token = token;
-    this.#add(EntryKind.call, id, head.length, head + body);
+    if (query === undefined) return void this.#add(EntryKind.call, id, head.length, head + body);
+    const statement = this.#statements.find(query) ?? this.#addStatement(query);
+    this.#add(EntryKind.query, id, statement.number, head + body);
+    return statement;
+  }
+
+  #addStatement(query: Statement): SentStatement {
+    const { sql, level, maxAgeMs } = query;
+    const json = JSON.stringify({ sql, rows: "arrays", level, max_age_ms: maxAgeMs });
+    const statement = this.#statements.add(query, this.#utf8.encode(json).length);
+    this.#add(EntryKind.statement, 0, statement.number, json);
+    return statement;
   }
 
   addCancel(id: number): void {

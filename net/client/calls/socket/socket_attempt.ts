@@ -1,11 +1,13 @@
 /** Sends one attempt on a call socket, under the same rules as `sendAttempt`. */
-import { CARRIED_TARGET } from "../../../common/call_messages.ts";
+import { CARRIED_TARGET, type ResultFacts } from "../../../common/call_messages.ts";
 import { amended } from "../../walraft_error.ts";
 import {
   type Attempt,
+  type BodyParser,
   type Call,
   type Json,
   outlastsPauses,
+  type QueryParts,
   sendAttempt,
   toFailure,
   toResponse,
@@ -17,14 +19,24 @@ import type { Runtime } from "../runtime.ts";
 import { onAbort } from "../signals.ts";
 import { PLAIN_VALUE } from "../transport/node_pool.ts";
 import { type CallSocket, TICK_MS, type Waiter } from "./call_socket.ts";
-import { CALL_LENGTH_MAX } from "./call_writer.ts";
+import { CALL_LENGTH_MAX, STATEMENT_LENGTH_MAX } from "./call_writer.ts";
+import type { SentStatement } from "./sent_statements.ts";
 
 /** Whether a socket could carry the call. A call that must outlast a network pause needs its own connection. */
 export function isCarried(call: Call): boolean {
   const { method, path, idempotencyKey: key, waits, openSink, accept } = call;
   if (method !== "POST" || waits || openSink !== undefined || accept !== undefined) return false;
   const isPlainKey = key === undefined || (typeof key === "string" && PLAIN_VALUE.test(key));
-  return isPlainKey && CARRIED_TARGET.test(path) && !outlastsPauses(call);
+  return isPlainKey && isCarriedPath(path) && !outlastsPauses(call);
+}
+
+/** Consecutive calls usually have the same path. */
+let carriedPath: string | undefined;
+
+function isCarriedPath(path: string): boolean {
+  if (path !== carriedPath && !CARRIED_TARGET.test(path)) return false;
+  carriedPath = path;
+  return true;
 }
 
 /**
@@ -41,8 +53,10 @@ export function sendOnSocket(runtime: Runtime, socket: CallSocket, attempt: Atte
 class SocketAttempt implements Waiter {
   id = 0;
   isSent = false;
+  statement: SentStatement | undefined;
   readonly head: string;
   body = "";
+  readonly query: QueryParts | undefined;
   readonly token: string | undefined;
   readonly #runtime: Runtime;
   readonly #socket: CallSocket;
@@ -62,7 +76,10 @@ class SocketAttempt implements Waiter {
     resolve: (response: Json | Promise<Json>) => void,
     reject: (error: unknown) => void,
   ) {
-    const { path, idempotencyKey: key } = attempt.call;
+    const { path, idempotencyKey: key, query } = attempt.call;
+    // A timeout of NaN must fail only its own call, but would make the whole message invalid.
+    const fits = query !== undefined && query.sql.length <= STATEMENT_LENGTH_MAX && attempt.remainingMs > 0;
+    this.query = fits ? query : undefined;
     this.head = key === undefined ? path : `${path} ${key}`;
     this.token = attempt.token;
     this.#runtime = runtime;
@@ -74,8 +91,11 @@ class SocketAttempt implements Waiter {
 
   start(): void {
     const { call, signal, remainingMs, timeoutMs, token = "" } = this.#attempt;
+    const { query } = this;
     try {
-      this.body = call.body?.(remainingMs) as string;
+      this.body = query === undefined
+        ? call.body?.(remainingMs) as string
+        : ` ${query.toNodeMs(remainingMs)} ${JSON.stringify(query.params ?? [])}`;
       if (signal.aborted) throw signal.reason;
     } catch (error) {
       return this.#fail(undefined, error);
@@ -107,11 +127,19 @@ class SocketAttempt implements Waiter {
   }
 
   onResponse(status: number, bytes: Uint8Array): void {
+    this.#onLastPart(status, bytes, JSON);
+  }
+
+  onResult(statement: SentStatement, facts: ResultFacts, fields: Uint8Array): void {
+    this.#onLastPart(200, fields, { parse: (text) => statement.toResponse(text, facts) });
+  }
+
+  #onLastPart(status: number, bytes: Uint8Array, parser: BodyParser): void {
     this.onPart(status, bytes);
     if (this.#hasEnded) return;
     this.#end();
     try {
-      this.#resolve(toResponse(this.#attempt, status, joinedText(this.#chunks)));
+      this.#resolve(toResponse(this.#attempt, status, joinedText(this.#chunks), parser));
     } catch (error) {
       this.#reject(error);
     }
@@ -130,7 +158,8 @@ class SocketAttempt implements Waiter {
     const { call, trace, timeoutMs, startMs } = this.#attempt;
     const nowMs = this.#runtime.nowMs();
     trace.httpReason = reason;
-    const rest = { call: { ...call, body: () => this.body }, timeoutMs: timeoutMs - (nowMs - startMs) };
+    const sent = this.query === undefined ? { ...call, body: () => this.body } : call;
+    const rest = { call: sent, timeoutMs: timeoutMs - (nowMs - startMs) };
     this.#resolve(sendAttempt(this.#runtime, { ...this.#attempt, ...rest }) as Promise<Json>);
   }
 

@@ -2,13 +2,21 @@
 import { pooledBytes } from "../../../../core/base/collections/byte_pool.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
-import { ENTRY_HEAD_BYTES, EntryKind, writeEntryHead } from "../../../common/call_messages.ts";
+import {
+  ENTRY_HEAD_BYTES,
+  EntryKind,
+  RESULT_FACTS_BYTES,
+  type ResultFacts,
+  viewOf,
+  writeEntryHead,
+  writeResultFacts,
+} from "../../../common/call_messages.ts";
 import { FRAME_HEAD_BYTES_MAX, frameAround, Opcode } from "../../../common/websocket_frames.ts";
 import { bodyLength, type HttpResponse } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
 
-/** An entry up to this size goes before longer ones. */
-const SHORT_BYTES_MAX = 16 * 1024;
+/** A body up to this size goes before longer ones. */
+export const SHORT_BYTES_MAX = 16 * 1024;
 /** A message takes no more short entries beyond this size, so that the client can start on them. */
 const SHORT_TOTAL_BYTES = 32 * 1024;
 /** Each message has at most one part of a long response. The three sizes together stay below `messageBytesMax`. */
@@ -25,6 +33,7 @@ interface Outgoing {
   readonly body: Body;
   readonly length: number;
   readonly committedMs?: Milliseconds | undefined;
+  readonly facts?: ResultFacts | undefined;
 }
 
 interface LongResponse extends Outgoing {
@@ -55,19 +64,25 @@ export class ResponseQueue {
     return this.#shortBytes;
   }
 
+  get shortCount(): number {
+    return this.#short.length;
+  }
+
   get longCount(): number {
     return this.#long.size;
   }
 
   /** Adds an entry without a payload. */
   addNotice(kind: number, id: number): void {
-    this.#addShort({ kind, id, status: 0, body: [], length: 0, committedMs: undefined });
+    this.#addShort({ kind, id, status: 0, body: [], length: 0, committedMs: undefined, facts: undefined });
   }
 
-  addResponse(id: number, { status, body: given, committedMs }: HttpResponse): void {
+  addResponse(id: number, { status, body: given, committedMs, facts }: HttpResponse): void {
     const body = given as Body;
-    const response = { kind: EntryKind.response, id, status, body, length: bodyLength(body), committedMs };
-    if (response.length <= SHORT_BYTES_MAX) return this.#addShort(response);
+    const kind = facts === undefined ? EntryKind.response : EntryKind.result;
+    const length = bodyLength(body) + (facts === undefined ? 0 : RESULT_FACTS_BYTES);
+    const response = { kind, id, status, body, length, committedMs, facts };
+    if (length <= SHORT_BYTES_MAX || facts !== undefined) return this.#addShort(response);
     const chunks = body.map((part) => typeof part === "string" ? ASCII.encode(part) : part);
     this.#long.set(id, { ...response, body: chunks.reverse() });
     this.#metrics.responses.bytes += response.length;
@@ -92,9 +107,11 @@ export class ResponseQueue {
     if (long !== undefined) entries.push(this.#takePart(long));
     let end = FRAME_HEAD_BYTES_MAX;
     const bytes = pooledBytes(entries.reduce((sum, { length }) => sum + ENTRY_HEAD_BYTES + length, end));
-    for (const { kind, id, status, body, committedMs } of entries) {
+    const view = viewOf(bytes);
+    for (const { kind, id, status, body, committedMs, facts } of entries) {
       const start = end + ENTRY_HEAD_BYTES;
-      end = writeBody(bytes, start, body);
+      if (facts !== undefined) writeResultFacts(view, start, facts);
+      end = writeBody(bytes, facts === undefined ? start : start + RESULT_FACTS_BYTES, body);
       writeEntryHead(bytes, { kind, id, detail: status, start, end });
       if (committedMs !== undefined) this.#metrics.writeResponseMs += this.#clock.nowMs() - committedMs;
     }

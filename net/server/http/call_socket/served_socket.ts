@@ -17,7 +17,7 @@ import {
   InvalidMessage,
   Opcode,
 } from "../../../common/websocket_frames.ts";
-import type { HttpRequest, HttpResponse, UpgradedConnection } from "../http_message.ts";
+import { DEFERRED, type HttpRequest, type HttpResponse, type UpgradedConnection } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
 import { CallReader, type CarriedRequest } from "./call_reader.ts";
 import { ResponseQueue } from "./response_queue.ts";
@@ -34,6 +34,8 @@ export interface ServedSocketDeps {
 
 /** The node stops reading calls while this many bytes of short responses wait for the client. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
+/** This many responses go out without waiting for others, so that the client and the node work at the same time. */
+const RESPONSES_PER_WRITE = 32;
 /** The memory that a running call takes besides its message. */
 const CALL_OVERHEAD_BYTES = 2 * 1024;
 /** A socket that is always ready would block the event loop, so the node yields after this many bytes. */
@@ -59,11 +61,13 @@ export class ServedSocket {
   /** After `closing`, no call starts. After `ended`, nothing but the Close frame is sent. */
   #state: "open" | "closing" | "ended" = "open";
   #lastStartedId = 0;
-  /** The part of the node's budget for requests that an incomplete message takes. */
-  #incompleteBytes = 0;
+  /** The part of the node's budget for requests that the statements and an incomplete message take. */
+  #keptBytes = 0;
   /** The next control frame. Only the latest ping needs a pong. */
   #control: Uint8Array | undefined;
   #writing: Promise<void> | undefined;
+  /** Set between a call to `#flush` and the start of its write. */
+  #startWriting: (() => void) | undefined;
   /** The time of the last call, response or Close frame. */
   #activeMs: Milliseconds;
 
@@ -84,7 +88,7 @@ export class ServedSocket {
     try {
       await this.#readAll();
     } finally {
-      this.#holdIncomplete(0);
+      this.#keep(0);
       this.#end("normal");
       await this.#writing;
     }
@@ -126,14 +130,14 @@ export class ServedSocket {
       if (!(error instanceof InvalidMessage)) throw error;
       this.#end("invalid");
     }
-    this.#holdIncomplete(frames.heldBytes);
+    this.#keep(frames.heldBytes + this.#calls.statementBytes);
     const { bytes, bytesMax } = this.#deps.metrics.memory.requests;
-    if (frames.heldBytes > LIMITS.connectionBufferBytes && bytes > bytesMax) this.drain();
+    if (this.#keptBytes > LIMITS.connectionBufferBytes && bytes > bytesMax / 2) this.drain();
   }
 
-  #holdIncomplete(bytes: number): void {
-    this.#deps.metrics.memory.requests.bytes += bytes - this.#incompleteBytes;
-    this.#incompleteBytes = bytes;
+  #keep(bytes: number): void {
+    this.#deps.metrics.memory.requests.bytes += bytes - this.#keptBytes;
+    this.#keptBytes = bytes;
   }
 
   #onFrame(opcode: number, payload: Uint8Array): void {
@@ -149,8 +153,15 @@ export class ServedSocket {
   #onMessage(message: Uint8Array): void {
     const nowMs = this.#activeMs = this.#deps.clock.nowMs();
     const held: HeldMessage = { bytes: message.buffer.byteLength, callCount: 0 };
-    for (const entry of readEntries(message)) {
-      if (entry.kind === EntryKind.call) this.#start(this.#calls.readCall(message, entry, nowMs), held);
+    const entries = readEntries(message);
+    this.#calls.startMessage(
+      entries,
+      (request, response) => this.#await(request as CarriedRequest, held, response),
+    );
+    for (const entry of entries) {
+      if (entry.kind === EntryKind.query) this.#start(this.#calls.readQuery(message, entry, nowMs), held);
+      else if (entry.kind === EntryKind.statement) this.#calls.readStatement(message, entry);
+      else if (entry.kind === EntryKind.call) this.#start(this.#calls.readCall(message, entry, nowMs), held);
       else if (entry.kind === EntryKind.token) this.#calls.readToken(message, entry);
       else if (entry.kind === EntryKind.cancel) this.#cancel(entry.id);
       else throw new InvalidMessage(`an entry has the unknown kind ${entry.kind}`);
@@ -174,6 +185,10 @@ export class ServedSocket {
     this.#lastStartedId = request.id;
     this.#running.add(request);
     const response = this.#deps.handle(request);
+    if (response !== DEFERRED) this.#await(request, message, response);
+  }
+
+  #await(request: CarriedRequest, message: HeldMessage, response: MaybePromise<HttpResponse>): void {
     if (response instanceof Promise) response.then((ready) => this.#finish(request, message, ready));
     else this.#finish(request, message, response);
   }
@@ -184,6 +199,7 @@ export class ServedSocket {
     this.#running.remove(request.id);
     if (!request.aborted) this.#responses.addResponse(request.id, response);
     this.#flush();
+    if (this.#responses.shortCount >= RESPONSES_PER_WRITE) this.#startWriting?.();
   }
 
   #cancel(id: number): void {
@@ -207,7 +223,14 @@ export class ServedSocket {
 
   /** The responses that become ready together share one write. */
   #flush(): void {
-    this.#writing ??= Promise.resolve().then(() => this.#writeAll());
+    if (this.#writing !== undefined) return;
+    this.#writing = new Promise((resolve) => {
+      this.#startWriting = () => {
+        this.#startWriting = undefined;
+        resolve(this.#writeAll());
+      };
+    });
+    void Promise.resolve().then(() => this.#startWriting?.());
   }
 
   async #writeAll(): Promise<void> {

@@ -13,7 +13,7 @@ import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { until } from "../../../../tests/support/waits.ts";
 import { CALL_LIMITS, EntryKind } from "../../../common/call_messages.ts";
 import { closeFrame, frameOf, Opcode } from "../../../common/websocket_frames.ts";
-import type { HttpRequest, HttpResponse } from "../http_message.ts";
+import { DEFERRED, type HttpRequest, type HttpResponse } from "../http_message.ts";
 import { HttpMetrics } from "../metrics.ts";
 import { ServedSocket } from "./served_socket.ts";
 
@@ -27,6 +27,15 @@ const call = (id: number, head = QUERY, body = "{}"): PlainEntry => [
   head.length,
   head + body,
 ];
+const statement = (
+  number: number,
+  json = '{"sql":"SELECT ?"}',
+): PlainEntry => [EntryKind.statement, 0, number, json];
+const query = (
+  id: number,
+  number = 0,
+  payload = `${QUERY} 50 [1]`,
+): PlainEntry => [EntryKind.query, id, number, payload];
 const calls = (from: number, count: number) => Array.from({ length: count }, (_, at) => call(from + at));
 const responseOf = (...body: (Uint8Array | string)[]): HttpResponse => ({ status: 200, headers: [], body });
 
@@ -89,6 +98,40 @@ Deno.test("each call becomes a request with its own target, key and token", asyn
     "/v1/databases/team/query,a=1,Bearer,,2",
   ]);
   deepStrictEqual([...s.requests[0]!.headers.keys()], ["host", "authorization", "content-type"]);
+});
+
+Deno.test("a query stands for a call with its statement's body, and a token starts a new group", async () => {
+  await using s = open();
+  await s.send(
+    statement(0),
+    statement(1, '{"sql":"b"}'),
+    query(1),
+    query(2, 1),
+    [EntryKind.token, 0],
+    query(3),
+  );
+  await s.send(statement(0, '{"sql":"c"}'), query(4), call(5));
+  await s.send(query(6, 0, `${QUERY} 7 ["${"x".repeat(20_000)}"]`));
+  deepStrictEqual(s.requests.slice(0, 4).map(({ body }) => new TextDecoder().decode(body as Uint8Array)), [
+    '{"sql":"SELECT ?","params":[1],"timeout_ms":50}',
+    '{"sql":"b","params":[1],"timeout_ms":50}',
+    '{"sql":"SELECT ?","params":[1],"timeout_ms":50}',
+    '{"sql":"c","params":[1],"timeout_ms":50}',
+  ]);
+  const groups = s.requests.map(({ repeated }) => repeated?.group);
+  deepStrictEqual(groups.map((group) => groups.indexOf(group)), [0, 0, 2, 3, 4, 4]);
+  deepStrictEqual(groups.map((group) => group?.isAlone), [false, false, false, true, undefined, undefined]);
+  equal(s.requests[5]!.body.length, 20_040);
+});
+
+Deno.test("deferred responses go out in batches, before the remaining queries have run", async () => {
+  await using s = open(DEFERRED);
+  await s.send(statement(0), ...Array.from({ length: 40 }, (_, at) => query(1 + at)));
+  equal(s.sent.messageCount, 0);
+  for (const request of s.requests) request.repeated!.group.respond(request, responseOf("{}"));
+  equal(s.sent.entries.length, 32);
+  await setImmediate();
+  equal(s.sent.entries.length, 40);
 });
 
 Deno.test("responses go out as they become ready, and one turn's responses share a message", async () => {
@@ -230,6 +273,21 @@ Deno.test("an invalid message closes the socket, and nothing after it runs", asy
     "a token that is not ASCII": messageOf([EntryKind.token, 0, 0, "é"]),
     "a token with a byte order mark": messageOf([EntryKind.token, 0, 0, "\ufeffa"]),
     "a long token": messageOf([EntryKind.token, 0, 0, "a".repeat(40_000)]),
+    "an unknown statement": messageOf(query(2)),
+    "a statement that was replaced": messageOf(statement(0), statement(1), statement(0), query(2, 1)),
+    "a statement out of order": messageOf(statement(1)),
+    "a statement that is not an object": messageOf(statement(0, "{} ")),
+    "an empty statement": messageOf(statement(0, "")),
+    "too many statements": messageOf(
+      ...Array.from({ length: CALL_LIMITS.statementsMax + 1 }, (_, at) => statement(at)),
+    ),
+    "a query with a repeated ID": messageOf(statement(0), query(1)),
+    "a query for another route": messageOf(statement(0), query(2, 0, "/v1/databases/main/execute 50 []")),
+    "a query with a query string": messageOf(statement(0), query(2, 0, `${QUERY}?a=1 50 []`)),
+    "a query without parameters": messageOf(statement(0), query(2, 0, `${QUERY} 50`)),
+    "a query without a timeout": messageOf(statement(0), query(2, 0, `${QUERY}  []`)),
+    "a timeout that is not a number": messageOf(statement(0), query(2, 0, `${QUERY} 5e1 []`)),
+    "a long timeout": messageOf(statement(0), query(2, 0, `${QUERY} 12345678901 []`)),
     "a node's entry": messageOf([EntryKind.response, 2]),
     "a cut head": messageOf(call(2)).subarray(0, 8),
     "a cut payload": messageOf(call(2)).subarray(0, -1),
@@ -244,12 +302,28 @@ Deno.test("an invalid message closes the socket, and nothing after it runs", asy
   }
 });
 
+Deno.test("statements count toward the node's memory, up to their limit", async () => {
+  await using s = open();
+  const half = `{${" ".repeat(CALL_LIMITS.statementsBytesMax / 2 - 2)}}`;
+  for (const number of [0, 1, 0, 1]) await s.send(statement(number, half));
+  deepStrictEqual([s.metrics.memory.requests.bytes, s.sent.controls], [CALL_LIMITS.statementsBytesMax, []]);
+  await s.send(statement(2));
+  deepStrictEqual(s.sent.controls, [INVALID]);
+});
+
 Deno.test("corrupt messages reach only carried routes, and leak no memory", async () => {
   const random = new SeededRandom(1);
-  const valid = messageOf(call(1), [EntryKind.token, 0, 0, "t"], call(2, `${QUERY} k`), [
-    EntryKind.cancel,
-    1,
-  ]);
+  const valid = messageOf(
+    call(1),
+    [EntryKind.token, 0, 0, "t"],
+    call(2, `${QUERY} k`),
+    [
+      EntryKind.cancel,
+      1,
+    ],
+    statement(0),
+    query(3),
+  );
   for (let round = 0; round < sized(400, 50_000); round++) {
     await using s = open(round % 2 === 0 ? responseOf("{}") : undefined);
     const isFrame = random.chance(0.2);

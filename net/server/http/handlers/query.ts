@@ -1,6 +1,7 @@
 import type { QueryRequest, QueryResponse } from "../../../../core/service/sql.ts";
 import { QueryRequestBody, toLevel } from "../../api/schemas.ts";
 import { acceptsCsv, acceptsEvents } from "../response_encoding.ts";
+import { SHORT_BYTES_MAX } from "../call_socket/response_queue.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { withPlace } from "../../../common/error_position.ts";
@@ -62,6 +63,11 @@ export function handleQuery(exchange: Exchange, request: QueryRequest): MaybePro
 function respond(exchange: Exchange, request: QueryRequest, response: QueryResponse): HttpResponse {
   const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
   if (rejection !== undefined) throw rejection;
+  const { fields: { bytes }, index } = response;
+  if (exchange.request.repeated !== undefined && bytes.length <= SHORT_BYTES_MAX) {
+    const facts = { index, ageMs: response.ageMs, timeMs: exchange.elapsedMs };
+    return { status: 200, headers: [], body: [bytes], facts };
+  }
   if (request.format === "csv") {
     const [, ...headers] = exchange.headers(response.index);
     return { status: 200, headers: [CSV_HEADER, ...headers], body: [response.fields.bytes] };

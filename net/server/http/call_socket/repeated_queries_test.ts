@@ -1,0 +1,221 @@
+/** Runs the real client, socket and application on a cluster, and compares each query with its HTTP request. */
+import { deepStrictEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
+import { replacing } from "../../../../core/base/replacing.ts";
+import type { QueryRequest } from "../../../../core/service/sql.ts";
+import { manualRuntime } from "../../../../tests/support/client_cluster.ts";
+import { socketPair } from "../../../../tests/support/memory_sockets.ts";
+import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../../tests/support/open_access.ts";
+import { Client } from "../../../client/client.ts";
+import type { Database } from "../../../client/database.ts";
+import type { WalraftError } from "../../../client/walraft_error.ts";
+import { CALL_LIMITS } from "../../../common/call_messages.ts";
+import { fetchFrom } from "../../../embedded/app_fetch.ts";
+import { createApp } from "../app.ts";
+import { HttpMetrics } from "../metrics.ts";
+
+const ADMIN = "an-admin-token-that-is-long-enough";
+const LAST = "SELECT id AS n FROM t ORDER BY id DESC LIMIT 1";
+
+/** Returns a node's application, with a client for each transport. */
+function serve(cluster: NodeCluster, id: number) {
+  const { clock } = cluster.network;
+  const node = cluster.node(id);
+  const seen = { rounds: 0, queries: [] as QueryRequest[] };
+  const watched = replacing(node, {
+    confirmReads: (timeoutMs) => (seen.rounds++, node.confirmReads(timeoutMs)),
+    query: (request) => (request.database === "main" && seen.queries.push(request), node.query(request)),
+  });
+  const metrics = new HttpMetrics();
+  const app = createApp({ clock, metrics, version: "test", access: openAccess(watched, clock, ADMIN) });
+  const runtime = manualRuntime(clock, fetchFrom(app));
+  const { client: shared } = socketPair(runtime, { handle: app, metrics });
+  const callSockets = { socketFor: () => shared, close() {} };
+  const connect = (socket: boolean, token = ADMIN) =>
+    new Client("http://127.0.0.1", { socket, token, discover: false, attemptsMax: 1 }, {
+      ...runtime,
+      callSockets,
+    });
+  return { seen, metrics, connect, db: connect(true).database("main") };
+}
+
+function withCluster(test: (cluster: NodeCluster) => Promise<void>): () => Promise<void> {
+  return async () => {
+    const cluster = await NodeCluster.start(3);
+    await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v REAL)");
+    await cluster.execute("INSERT INTO t VALUES (1, 3.0), (2, 0.5)");
+    await cluster.finish(test(cluster));
+    await cluster.close();
+  };
+}
+
+function together<T>(count: number, call: (at: number) => Promise<T>): Promise<T[]> {
+  return Promise.all(Array.from({ length: count }, (_, at) => call(at)));
+}
+
+function outcomeOf(call: Promise<object>): Promise<object> {
+  return call.then(
+    (result) => ({ ...result, timeMs: 0, ageMs: typeof Reflect.get(result, "ageMs") }),
+    ({ code, message, status, retry, details }: WalraftError) => ({ code, message, status, retry, details }),
+  );
+}
+
+const QUERIES: readonly Parameters<Database["query"]>[] = [
+  ["SELECT * FROM t WHERE id = ?", [1]],
+  ["SELECT * FROM t WHERE id = ?", [9]],
+  ["SELECT * FROM t WHERE id = ?", [1], { integers: "bigint" }],
+  ["SELECT * FROM t WHERE id = ?", [1], { rows: "arrays", level: "stale" }],
+  ["SELECT * FROM t WHERE id = ?", [1], { level: "stale", maxAgeMs: 60_000 }],
+  ["SELECT * FROM t WHERE id = ?", [1], { level: "index", index: 1 }],
+  ["SELECT * FROM t WHERE id = ?", [1], { timeoutMs: 3_600_000 }],
+  ['SELECT :a AS __proto__, :b AS "é""],""rows"":\n"', { a: "é\u{1f600}", b: new Uint8Array([1]) }],
+  ["SELECT ?, ?, ?, typeof(?), ?", [2n ** 60n, 1e300, -0, { real: 2 }, null]],
+  ["SELECT length(?)", ["x".repeat(16_000)]],
+  ["SELECT length(?)", ["é".repeat(9_000)]],
+  ["SELECT zeroblob(?)", [40_000]],
+  [`SELECT 1 /* ${"\u0001".repeat(4_000)} */`],
+  ["PRAGMA wal_autocheckpoint"],
+  ["SELECT * FROM t WHERE id = ?", []],
+  ["SELECT * FROM missing"],
+  ["SELECT '\0'"],
+  [""],
+  ["DELETE FROM t"],
+  ["SELECT 1", [], { maxAgeMs: 5 }],
+  ["SELECT 1", [], { timeoutMs: NaN }],
+] as never;
+
+Deno.test(
+  "a repeated query has the result, error and metrics of its HTTP request",
+  withCluster(async (cluster) => {
+    const admin = serve(cluster, cluster.leaderId).connect(false);
+    const reader = await admin.createToken({ grants: [{ database: "main", right: "read" }] });
+    const other = await admin.createToken({ grants: [{ database: "other", right: "read" }] });
+    for (const id of [cluster.leaderId, cluster.leaderId % 3 + 1]) {
+      const run = async (socket: boolean) => {
+        const { connect, metrics } = serve(cluster, id);
+        const outcomes = [];
+        for (const token of [ADMIN, reader.token, other.token, "wrong", reader.token]) {
+          const [main, missing] = ["main", "other"].map((name) => connect(socket, token).database(name));
+          const calls = QUERIES.map((query) => main!.query(...query));
+          outcomes.push(await Promise.all([...calls, missing!.query(LAST)].map(outcomeOf)));
+        }
+        const { routes, totals } = metrics.take();
+        return {
+          outcomes,
+          counts: routes.map(([route, { byClass }]) => [route, byClass]),
+          open: totals.inFlight,
+        };
+      };
+      deepStrictEqual(await run(true), await run(false));
+    }
+  }),
+);
+
+Deno.test(
+  "the linearizable queries of a message share one round, and other queries do not wait for it",
+  withCluster(async (cluster) => {
+    const { db, seen } = serve(cluster, cluster.leaderId);
+    await together(
+      8,
+      (at) => db.query(LAST, [], [{ level: "stale" as const }, { timeoutMs: 500 }][at] ?? {}),
+    );
+    const confirmations = seen.queries.map(({ confirmation }) => confirmation);
+    deepStrictEqual([seen.rounds, confirmations.slice(0, 2)], [1, [undefined, undefined]]);
+    ok(confirmations.slice(2).every((each) => each?.index !== undefined && each === confirmations[2]));
+    await db.query(LAST);
+    equal(seen.rounds, 1, "a lone query runs during its own round");
+    await together(2, () => db.query(LAST));
+    notEqual(seen.queries.at(-1)!.confirmation, confirmations[2]);
+  }),
+);
+
+Deno.test(
+  "a follower's queries see every write that was acknowledged before them",
+  withCluster(async (cluster) => {
+    const id = cluster.leaderId % 3 + 1;
+    const { db } = serve(cluster, id);
+    await cluster.untilInline(id, "reads", () => db.query(LAST));
+    for (let n = 3; n < 10; n++) {
+      await cluster.write(cluster.leaderId, "INSERT INTO t (v) VALUES (1)");
+      deepStrictEqual(await together(2, () => db.first(LAST)), [{ n }, { n }]);
+    }
+  }),
+);
+
+Deno.test(
+  "a leader without a majority returns no rows",
+  withCluster(async (cluster) => {
+    const id = cluster.leaderId;
+    const { db } = serve(cluster, id);
+    await cluster.untilInline(id, "reads", () => db.query(LAST));
+    cluster.network.partition([id], [1, 2, 3].filter((other) => other !== id));
+    const outcomes = await together(
+      2,
+      () => db.query(LAST, [], { timeoutMs: 5_000 }).catch(({ code }) => code),
+    );
+    ok(outcomes.every((code) => code === "no_quorum" || code === "no_leader"), String(outcomes));
+  }),
+);
+
+Deno.test(
+  "a query waits for its confirmed index, and its timeout includes the shared wait",
+  withCluster(async (cluster) => {
+    const { clock } = cluster.network;
+    const [id, startMs] = [cluster.leaderId, clock.nowMs()];
+    await cluster.untilInline(id, "reads", () => cluster.rows(id, LAST));
+    const confirmation = { startMs: clock.nowMs() - 59_900, index: 1_000 };
+    await rejects(cluster.rows(id, LAST, { confirmation, timeoutMs: 60_000 }), { code: "index_not_reached" });
+    ok(clock.nowMs() - startMs < 30_000);
+  }),
+);
+
+Deno.test(
+  "a token that expires or is revoked fails the next message",
+  withCluster(async (cluster) => {
+    const { connect } = serve(cluster, cluster.leaderId);
+    const grants = [{ database: "main", right: "read" }] as const;
+    const admin = connect(false);
+    const [brief, revoked] = [
+      await admin.createToken({ grants, lifetimeMs: 2_000 }),
+      await admin.createToken({ grants }),
+    ];
+    const read = ({ token }: { token: string }) =>
+      together(2, () => connect(true, token).database("main").query(LAST));
+    await Promise.all([read(brief), read(revoked)]);
+    await admin.revokeToken(revoked.id);
+    await Promise.all([read(brief), rejects(read(revoked), { code: "unauthorized" })]);
+    await new Promise<void>((resolve) => cluster.network.clock.after(2_000, resolve));
+    await rejects(read(brief), { code: "unauthorized" });
+  }),
+);
+
+Deno.test(
+  "a statement's columns follow the schema, and each result has its own",
+  withCluster(async (cluster) => {
+    const { db } = serve(cluster, cluster.leaderId);
+    const read = () => db.query("SELECT * FROM t WHERE id = 2");
+    for (let round = 0; round < 3; round++) {
+      const { columns, types } = await read();
+      deepStrictEqual([(columns as string[]).splice(0), (types as string[]).splice(0)], [["id", "v"], [
+        "INTEGER",
+        "REAL",
+      ]]);
+    }
+    await db.execute("ALTER TABLE t RENAME v TO w");
+    deepStrictEqual((await read()).rows, [{ id: 2, w: 0.5 }]);
+  }),
+);
+
+Deno.test(
+  "more statements than the node remembers all get their own results",
+  withCluster(async (cluster) => {
+    const { db, metrics } = serve(cluster, cluster.leaderId);
+    for (const [count, padding] of [[CALL_LIMITS.statementsMax + 10, ""], [40, "é".repeat(4_000)]] as const) {
+      const numberOf = (at: number) => at % count;
+      const rows = await together(count + 20, (at) => db.first(`SELECT ${numberOf(at)} AS n -- ${padding}`));
+      deepStrictEqual(rows, rows.map((_, at) => ({ n: numberOf(at) })));
+      const { bytes } = metrics.memory.requests;
+      ok(bytes > 0 && bytes <= CALL_LIMITS.statementsBytesMax, `${bytes}`);
+    }
+  }),
+);

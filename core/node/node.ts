@@ -211,6 +211,8 @@ export class Node implements NodeService {
   confirmReads(timeoutMs: Milliseconds): Promise<ReadConfirmation> | undefined {
     // In a fleet, a query may run in another cluster, or wait for a database that arrives after the round.
     if (this.#group.forwardsReads || this.hasFleetStore()) return undefined;
+    // An overloaded node must count each waiting query, and reject the excess immediately.
+    if (this.admission.isOverloaded) return undefined;
     return this.#group.reads.confirmReads(timeoutMs);
   }
 

@@ -118,7 +118,8 @@ export function toQueryCall(
       as_of: asOf,
       timeout_ms: toNodeMs(remainingMs),
     });
-  const isRepeatable = typeof sql === "string" && index === undefined && asOf === undefined &&
+  const isRepeatable = typeof sql === "string" && !sql.includes("\0") && index === undefined &&
+    asOf === undefined &&
     (level === undefined || level === "linearizable" || level === "stale");
   // Spreading objects is slow in Node.js 20.
   const { timeoutMs, ownTimeoutMs, signal } = callLimits(options, defaults.timeoutMs);

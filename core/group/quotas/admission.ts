@@ -18,6 +18,8 @@ type Kind = "query" | "write";
 interface TimedRequest {
   readonly database: string;
   readonly timeoutMs: Milliseconds;
+  /** See `QueryRequest`. */
+  readonly confirmation?: { readonly startMs: Milliseconds } | undefined;
 }
 
 /**
@@ -44,6 +46,10 @@ export class Admission {
     const countMax = Math.max(COUNT_MIN.node, connectionCountMax / 2);
     this.#connections = { countMax, untilMs: this.#clock.nowMs() + OVERLOAD_MS };
     this.#overloadedUntilMs = this.#connections.untilMs;
+  }
+
+  get isOverloaded(): boolean {
+    return this.#overloadedUntilMs !== undefined;
   }
 
   /** Returns `queue_full` if the request must not start. */
@@ -100,12 +106,17 @@ export class Admission {
   }
 
   /** Counts an admitted request until its response settles, and returns that response. */
-  track<T>(kind: Kind, { database, timeoutMs }: TimedRequest, response: Promise<T>): Promise<T> {
+  track<T>(
+    kind: Kind,
+    { database, timeoutMs, confirmation }: TimedRequest,
+    response: Promise<T>,
+  ): Promise<T> {
     const [node, backlogs] = [this.#node, this.#databases[kind]];
     const own = backlogs.get(database) ?? new Backlog();
     if (own.count++ === 0) backlogs.set(database, own);
     node.count++;
-    const [startMs, ownBefore, nodeBefore] = [this.#clock.nowMs(), own.servedCount, node.servedCount];
+    const startMs = confirmation?.startMs ?? this.#clock.nowMs();
+    const [ownBefore, nodeBefore] = [own.servedCount, node.servedCount];
     const end = (isServed: boolean): void => {
       if (--own.count === 0) backlogs.delete(database);
       node.count--;

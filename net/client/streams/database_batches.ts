@@ -30,7 +30,8 @@ export function databaseBatches<Row extends object>(
   options: QueryOptions,
 ): (trace: CallTrace) => AsyncGenerator<Row[]> {
   const call = toQueryCall(target, statement, options, toNodeTimeoutMs);
-  return (trace) => batchesOf<Row>(target, { ...call, path: `${target.path}/stream`, trace }, options);
+  return (trace) =>
+    batchesOf<Row>(target, { ...call, path: `${target.path}/stream`, query: undefined, trace }, options);
 }
 
 async function* batchesOf<Row extends object>(

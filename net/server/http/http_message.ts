@@ -38,6 +38,7 @@ export interface RepeatedQuery {
 
 /** Consecutive queries that have the same headers, and arrived in one message. */
 export interface QueryGroup {
+  /** Whether the message has only one query. */
   readonly isAlone: boolean;
   /** Receives the response to a query for which the handler returned `DEFERRED`. The promise must not reject. */
   respond(request: HttpRequest, response: MaybePromise<HttpResponse>): void;

@@ -103,7 +103,7 @@ Deno.test("a token is sent when it changes, also from a token function", async (
 Deno.test("messages stay within their limit, and calls beyond the socket's limit use HTTP", async () => {
   const s = open();
   const escaped = "\u0001".repeat(STATEMENT_LENGTH_MAX - 2);
-  for (let count = 0; count < 40; count++) void s.db.query(`${count}${escaped}`, ["€".repeat(16_000)]);
+  for (let count = 0; count < 40; count++) void s.db.query(`${count}${escaped}`, ["€".repeat(12_000)]);
   for (let count = 40; count < CALL_LIMITS.callsMax; count++) void s.read();
   ok(s.sent.entries.length > 1_000, "full messages do not wait for the end of the turn");
   deepStrictEqual([await s.read(), s.paths()], ["http", ["busy"]]);

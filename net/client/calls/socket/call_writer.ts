@@ -13,7 +13,7 @@ export interface OutgoingCall {
   readonly token: string | undefined;
 }
 
-/** A call whose head, body and token together are longer than this uses HTTP. */
+/** A call whose head, body, SQL and token together are longer than this uses HTTP. */
 export const CALL_LENGTH_MAX = 16 * 1024;
 /** Longer SQL is sent with each call. */
 export const STATEMENT_LENGTH_MAX = 4 * 1024;

@@ -14,15 +14,13 @@ interface Columns {
 
 export class SentStatement {
   readonly number: number;
-  readonly level: string | undefined;
-  readonly maxAgeMs: number | undefined;
+  readonly #level: string | undefined;
   /** The JSON before the rows of the latest result, and its values. */
   #head: (Columns & { readonly text: string }) | undefined;
 
-  constructor(number: number, { level, maxAgeMs }: Statement) {
+  constructor(number: number, level: string | undefined) {
     this.number = number;
-    this.level = level;
-    this.maxAgeMs = maxAgeMs;
+    this.#level = level;
   }
 
   /**
@@ -42,7 +40,7 @@ export class SentStatement {
       types: types.slice(),
       rows: whole === undefined ? JSON.parse(fields.slice(head!.text.length)) : whole.rows,
       index,
-      level: this.level ?? "linearizable",
+      level: this.#level ?? "linearizable",
       age_ms: ageMs === Infinity ? undefined : ageMs,
       time_ms: timeMs,
     };
@@ -56,24 +54,28 @@ export class SentStatement {
 }
 
 export class SentStatements {
-  readonly #bySql = new Map<string, SentStatement>();
+  readonly #byKey = new Map<string, SentStatement>();
   #count = 0;
   #bytes = 0;
 
-  find({ sql, level, maxAgeMs }: Statement): SentStatement | undefined {
-    const known = this.#bySql.get(sql);
-    return known?.level === level && known?.maxAgeMs === maxAgeMs ? known : undefined;
+  find(statement: Statement): SentStatement | undefined {
+    return this.#byKey.get(keyOf(statement));
   }
 
   /** When the node's table is full, the numbers start over. */
   add(statement: Statement, bytes: number): SentStatement {
     if (this.#count === CALL_LIMITS.statementsMax || this.#bytes + bytes > CALL_LIMITS.statementsBytesMax) {
-      this.#bySql.clear();
+      this.#byKey.clear();
       this.#count = this.#bytes = 0;
     }
     this.#bytes += bytes;
-    const sent = new SentStatement(this.#count++, statement);
-    this.#bySql.set(statement.sql, sent);
+    const sent = new SentStatement(this.#count++, statement.level);
+    this.#byKey.set(keyOf(statement), sent);
     return sent;
   }
+}
+
+/** SQL with a NUL is never a statement, so it cannot equal another key. */
+function keyOf({ sql, level, maxAgeMs }: Statement): string {
+  return level === undefined && maxAgeMs === undefined ? sql : `${sql}\0${level} ${maxAgeMs}`;
 }

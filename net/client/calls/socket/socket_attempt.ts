@@ -100,7 +100,8 @@ class SocketAttempt implements Waiter {
     } catch (error) {
       return this.#fail(undefined, error);
     }
-    if (this.head.length + this.body.length + token.length > CALL_LENGTH_MAX) return this.#useHttp("size");
+    const length = this.head.length + this.body.length + token.length + (query?.sql.length ?? 0);
+    if (length > CALL_LENGTH_MAX) return this.#useHttp("size");
     if (this.#socket.isFull) return this.#useHttp("busy");
     this.#stopListening = onAbort(signal, () => this.#abandon(signal.reason));
     this.#socket.send(this);

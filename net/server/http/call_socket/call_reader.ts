@@ -137,9 +137,7 @@ export class CallReader {
     }
     const timeoutMs = numberOf(message, targetEnd + 1, timeoutEnd);
     const repeated = { statement, params, timeoutMs, group: this.#group };
-    // A larger request is subject to other budgets.
-    const isShort = statement.length + params.length <= LIMITS.connectionBufferBytes;
-    return new CarriedRequest(id, target, this.#headers, isShort ? repeated : bodyOf(repeated), nowMs);
+    return new CarriedRequest(id, target, this.#headers, repeated, nowMs);
   }
 
   #takeId(id: number): void {

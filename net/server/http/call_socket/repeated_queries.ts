@@ -54,7 +54,7 @@ interface GroupState {
   readonly group: QueryGroup;
   /** Undefined if the client was rejected. */
   readonly principal: MaybePromise<Principal | undefined>;
-  /** The queries that wait for the group's round, "none" if it needs none, or undefined before the first asks. */
+  /** The queries that wait for the group's round, "none" if it needs none, or undefined until a query needs it. */
   round: ValidQuery[] | "none" | undefined;
 }
 
@@ -62,7 +62,7 @@ export class RepeatedQueries {
   readonly #deps: AppDeps;
   readonly #host: QueryHost;
   readonly #statements = new WeakMap<Uint8Array, Statement>();
-  /** A group's queries arrive together, and usually have one path, so only the latest of each is kept. */
+  /** A group's queries arrive together, and usually have one path, so only the latest group and path are kept. */
   #latest: GroupState | undefined;
   #route: { readonly path: string; readonly match: RouteMatch } | undefined;
 
@@ -116,8 +116,10 @@ export class RepeatedQueries {
     return this.#latest = { group, principal, round: undefined };
   }
 
-  /** The whole group has arrived, so a round that starts now covers every write that its client could know of. */
+  /** The whole group has arrived, so this round covers every write that was acknowledged before a query was sent. */
   #startRound(group: QueryGroup, principal: Principal): ValidQuery[] | "none" {
+    // An end user's calls count toward a limit while they wait, and may create their database after the round.
+    if (principal.isEndUser === true) return "none";
     const round = this.#deps.access.nodeFor(principal).confirmReads(SHARED_WAIT_MS_MAX);
     if (round === undefined) return "none";
     const queries: ValidQuery[] = [];

@@ -11,6 +11,7 @@ import type { Database } from "../../../client/database.ts";
 import type { WalraftError } from "../../../client/walraft_error.ts";
 import { CALL_LIMITS } from "../../../common/call_messages.ts";
 import { fetchFrom } from "../../../embedded/app_fetch.ts";
+import { QueryRequestBody } from "../../api/schemas.ts";
 import { createApp } from "../app.ts";
 import { HttpMetrics } from "../metrics.ts";
 
@@ -76,6 +77,7 @@ const QUERIES: readonly Parameters<Database["query"]>[] = [
   [`SELECT 1 /* ${"\u0001".repeat(4_000)} */`],
   ["PRAGMA wal_autocheckpoint"],
   ["SELECT * FROM t WHERE id = ?", []],
+  ["CALL cache.get(?)", ['{"key":"a"}']],
   ["SELECT * FROM missing"],
   ["SELECT '\0'"],
   [""],
@@ -217,5 +219,20 @@ Deno.test(
       const { bytes } = metrics.memory.requests;
       ok(bytes > 0 && bytes <= CALL_LIMITS.statementsBytesMax, `${bytes}`);
     }
+  }),
+);
+
+Deno.test("RepeatedQueries passes on every field of a query's body", () => {
+  const passed = ["as_of", "index", "level", "max_age_ms", "params", "rows", "sql", "timeout_ms"];
+  deepStrictEqual(Object.keys(QueryRequestBody.shape).sort(), passed);
+});
+
+Deno.test(
+  "an overloaded node shares no rounds, so that it can reject queries immediately",
+  withCluster(async (cluster) => {
+    const node = cluster.node(cluster.leaderId);
+    ok((await node.confirmReads(1_000))!.index! > 0);
+    node.admission.onConnectionsFull(100);
+    equal(node.confirmReads(1_000), undefined);
   }),
 );

@@ -17,7 +17,13 @@ import {
   InvalidMessage,
   Opcode,
 } from "../../../common/websocket_frames.ts";
-import { DEFERRED, type HttpRequest, type HttpResponse, type UpgradedConnection } from "../http_message.ts";
+import {
+  DEFERRED,
+  type HttpRequest,
+  type HttpResponse,
+  type RepeatedQuery,
+  type UpgradedConnection,
+} from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
 import { CallReader, type CarriedRequest } from "./call_reader.ts";
 import { ResponseQueue } from "./response_queue.ts";
@@ -39,7 +45,9 @@ const RESPONSES_PER_WRITE = 32;
 /** The memory that a running call takes besides its message. */
 const CALL_OVERHEAD_BYTES = 2 * 1024;
 /** A socket that is always ready would block the event loop, so the node yields after this many bytes. */
-const TURN_BYTES = { read: 64 * 1024, written: 256 * 1024 } as const;
+const TURN_BYTES = { read: 64 * 1024, statements: 256 * 1024, written: 256 * 1024 } as const;
+/** A short message can name a long statement many times. Beyond this many bytes in a turn, its queries are declined. */
+const TURN_STATEMENT_BYTES_MAX = 1024 * 1024;
 /**
  * How long the node waits for the client to close the connection. Until its socket has been idle for this long, a busy
  * client may still write, and a reset would then destroy the responses that it has not read.
@@ -63,6 +71,8 @@ export class ServedSocket {
   #lastStartedId = 0;
   /** The part of the node's budget for requests that the statements and an incomplete message take. */
   #keptBytes = 0;
+  /** The total size of the statements that queries have named since the node last yielded. */
+  #turnStatementBytes = 0;
   /** The next control frame. Only the latest ping needs a pong. */
   #control: Uint8Array | undefined;
   #writing: Promise<void> | undefined;
@@ -119,7 +129,9 @@ export class ServedSocket {
       if (this.#state !== "ended") this.#receive(frames, chunk);
       while (this.#responses.shortBytes > UNSENT_BYTES_MAX) await this.#writing;
       turnBytes += chunk.length;
-      if (turnBytes >= TURN_BYTES.read) turnBytes = await setImmediate(0);
+      if (turnBytes >= TURN_BYTES.read || this.#turnStatementBytes >= TURN_BYTES.statements) {
+        turnBytes = this.#turnStatementBytes = await setImmediate(0);
+      }
     }
   }
 
@@ -172,11 +184,11 @@ export class ServedSocket {
   #start(request: CarriedRequest, message: HeldMessage): void {
     if (this.#state !== "open") return;
     const { requests: budget } = this.#deps.metrics.memory;
-    const bytes = CALL_OVERHEAD_BYTES + (message.callCount === 0 ? message.bytes : 0);
+    const bytes = overheadOf(request) + (message.callCount === 0 ? message.bytes : 0);
     // Half of the budget stays free for large requests, which only HTTP can carry.
     const isFull = budget.bytes + bytes > budget.bytesMax / 2 ||
       this.#running.size + this.#responses.longCount >= CALL_LIMITS.callsMax;
-    if (isFull) {
+    if (isFull || (request.repeated !== undefined && !this.#admitQuery(request.repeated))) {
       this.#responses.addNotice(EntryKind.declined, request.id);
       return this.#flush();
     }
@@ -188,6 +200,13 @@ export class ServedSocket {
     if (response !== DEFERRED) this.#await(request, message, response);
   }
 
+  /** A serving process handles only requests that fit in a connection's buffer. */
+  #admitQuery({ statement, params }: RepeatedQuery): boolean {
+    this.#turnStatementBytes += statement.length;
+    return this.#turnStatementBytes <= TURN_STATEMENT_BYTES_MAX &&
+      statement.length + params.length <= LIMITS.connectionBufferBytes;
+  }
+
   #await(request: CarriedRequest, message: HeldMessage, response: MaybePromise<HttpResponse>): void {
     if (response instanceof Promise) response.then((ready) => this.#finish(request, message, ready));
     else this.#finish(request, message, response);
@@ -195,7 +214,7 @@ export class ServedSocket {
 
   #finish(request: CarriedRequest, message: HeldMessage, response: HttpResponse): void {
     const { requests: budget } = this.#deps.metrics.memory;
-    budget.bytes -= CALL_OVERHEAD_BYTES + (--message.callCount === 0 ? message.bytes : 0);
+    budget.bytes -= overheadOf(request) + (--message.callCount === 0 ? message.bytes : 0);
     this.#running.remove(request.id);
     if (!request.aborted) this.#responses.addResponse(request.id, response);
     this.#flush();
@@ -257,4 +276,9 @@ export class ServedSocket {
     this.#activeMs = this.#deps.clock.nowMs();
     return this.#responses.take();
   }
+}
+
+/** A query can get its own copy of its statement. */
+function overheadOf({ repeated }: CarriedRequest): number {
+  return CALL_OVERHEAD_BYTES + (repeated?.statement.length ?? 0);
 }

@@ -111,7 +111,6 @@ Deno.test("a query stands for a call with its statement's body, and a token star
     query(3),
   );
   await s.send(statement(0, '{"sql":"c"}'), query(4), call(5));
-  await s.send(query(6, 0, `${QUERY} 7 ["${"x".repeat(20_000)}"]`));
   deepStrictEqual(s.requests.slice(0, 4).map(({ body }) => new TextDecoder().decode(body as Uint8Array)), [
     '{"sql":"SELECT ?","params":[1],"timeout_ms":50}',
     '{"sql":"b","params":[1],"timeout_ms":50}',
@@ -119,9 +118,20 @@ Deno.test("a query stands for a call with its statement's body, and a token star
     '{"sql":"c","params":[1],"timeout_ms":50}',
   ]);
   const groups = s.requests.map(({ repeated }) => repeated?.group);
-  deepStrictEqual(groups.map((group) => groups.indexOf(group)), [0, 0, 2, 3, 4, 4]);
-  deepStrictEqual(groups.map((group) => group?.isAlone), [false, false, false, true, undefined, undefined]);
-  equal(s.requests[5]!.body.length, 20_040);
+  deepStrictEqual(groups.map((group) => groups.indexOf(group)), [0, 0, 2, 3, 4]);
+  deepStrictEqual(groups.map((group) => group?.isAlone), [false, false, false, true, undefined]);
+});
+
+Deno.test("a short message cannot name a long statement without limit", async () => {
+  await using s = open();
+  const long = `{${" ".repeat(10_000)}}`;
+  await s.send(statement(0, long), query(1, 0, `${QUERY} 7 ["${"x".repeat(7_000)}"]`));
+  deepStrictEqual(s.sent.entries, [[EntryKind.declined, 1, 0, ""]]);
+  await s.send(...Array.from({ length: 200 }, (_, at) => query(2 + at)));
+  equal(s.requests.length, 103);
+  ok(s.metrics.memory.requests.bytes > 103 * long.length);
+  await s.send(query(300));
+  await until(() => s.requests.length === 104, "a query in a later turn");
 });
 
 Deno.test("deferred responses go out in batches, before the remaining queries have run", async () => {

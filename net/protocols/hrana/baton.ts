@@ -1,4 +1,5 @@
-import { createHmac, timingSafeEqual } from "node:crypto";
+import { createHmac } from "node:crypto";
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { NodeId } from "../../../core/base/ids.ts";
 import { decodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
 
@@ -19,6 +20,8 @@ interface Baton {
 }
 
 const MAC_CHARACTERS = 22;
+/** The number of signatures to keep. Each takes about 200 bytes, plus its owner's grants. */
+const MACS_MAX = 256;
 
 /**
  * Signs batons with a per-process key and binds each baton to its owner. A client cannot forge a baton for
@@ -26,6 +29,8 @@ const MAC_CHARACTERS = 22;
  */
 export class BatonSigner {
   readonly #key: Uint8Array;
+  /** A baton usually returns soon, and its signature then need not be computed again. */
+  readonly #macs = new RecentMap<string, string>(MACS_MAX);
 
   constructor(key: Uint8Array) {
     this.#key = key;
@@ -44,18 +49,23 @@ export class BatonSigner {
   verify(text: string, owner: string): Baton | undefined {
     const baton = readBaton(text);
     if (baton === undefined) return undefined;
-    const [given, expected] = [text, this.sign(baton, owner)].map((each) =>
-      new TextEncoder().encode(each)
-    ) as [
-      Uint8Array,
-      Uint8Array,
-    ];
-    return given.length === expected.length && timingSafeEqual(given, expected) ? baton : undefined;
+    return isSameText(text, this.sign(baton, owner)) ? baton : undefined;
   }
 
   #mac(text: string): string {
-    return createHmac("sha256", this.#key).update(text).digest("base64url").slice(0, MAC_CHARACTERS);
+    const known = this.#macs.get(text);
+    if (known !== undefined) return known;
+    const mac = createHmac("sha256", this.#key).update(text).digest("base64url").slice(0, MAC_CHARACTERS);
+    this.#macs.set(text, mac);
+    return mac;
   }
+}
+
+/** The time that this takes does not reveal where the strings differ. */
+function isSameText(given: string, expected: string): boolean {
+  let difference = given.length ^ expected.length;
+  for (let at = 0; at < expected.length; at++) difference |= given.charCodeAt(at) ^ expected.charCodeAt(at);
+  return difference === 0;
 }
 
 /** Parses a baton without verifying its signature, which is sufficient for routing. */
@@ -100,7 +110,9 @@ export const RESPONSE_HEAD_BYTES: number = 200 + STATE_LENGTH_MAX;
  * Extracts the baton from the start of a response without parsing the rest. Returns undefined if the response
  * has no baton, for example because the stream is closed.
  */
-export function batonOf(response: Uint8Array): string | undefined {
-  const head = new TextDecoder().decode(response.subarray(0, RESPONSE_HEAD_BYTES));
+export function batonOf(response: Uint8Array | string): string | undefined {
+  const head = typeof response === "string"
+    ? response
+    : new TextDecoder().decode(response.subarray(0, RESPONSE_HEAD_BYTES));
   return /^\{"baton":"([^"]*)"/.exec(head)?.[1];
 }

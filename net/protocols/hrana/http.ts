@@ -130,7 +130,7 @@ export class HranaHttp implements HttpExtension {
       if (decode !== undefined) return await protobufResponse(endpoint, joinJson(response));
       return endpoint === "v3/cursor"
         ? { status: 200, headers: [TEXT_HEADER], body: utf8(response).map(withoutLineSeparators) }
-        : { status: 200, headers: [JSON_HEADER], body: utf8(response) };
+        : { status: 200, headers: [JSON_HEADER], body: response.map(encodeUnlessAscii) };
     } catch (error) {
       return endpoint === "" ? failure(error, ({ message }) => ({ error: message })) : failure(error);
     }
@@ -197,6 +197,9 @@ function failure(error: unknown, toBody: (error: HranaError) => object = (same) 
 }
 
 const UTF8 = new TextEncoder();
+const NOT_ASCII = /[^\0-\x7f]/;
+/** The encoder is faster for a longer string. */
+const COPIED_LENGTH_MAX = 256;
 
 /**
  * Encodes string parts as UTF-8. The HTTP layer accepts only ASCII strings, but names and messages may
@@ -204,6 +207,12 @@ const UTF8 = new TextEncoder();
  */
 function utf8(parts: readonly (string | Uint8Array)[]): Uint8Array[] {
   return parts.map((part) => typeof part === "string" ? UTF8.encode(part) : part);
+}
+
+/** A response has many short parts, and encoding each would cost more than copying it. */
+function encodeUnlessAscii(part: string | Uint8Array): string | Uint8Array {
+  const isShortAscii = typeof part === "string" && part.length <= COPIED_LENGTH_MAX && !NOT_ASCII.test(part);
+  return typeof part !== "string" || isShortAscii ? part : UTF8.encode(part);
 }
 
 const LINE_SEPARATORS = [["\u0085", "\\u0085"], ["\u2028", "\\u2028"], ["\u2029", "\\u2029"]]

@@ -51,7 +51,8 @@ export class OpenTransactions implements Drainable {
   }
 
   #remember(response: Json): void {
-    const baton = batonOf(joinJson(response.slice(0, 2).map((part) => part.slice(0, RESPONSE_HEAD_BYTES))));
+    const head = response.slice(0, 2).map((part) => part.slice(0, RESPONSE_HEAD_BYTES));
+    const baton = batonOf(head.every((part) => typeof part === "string") ? head.join("") : joinJson(head));
     if (baton === undefined || !hasTransaction(baton)) return;
     this.#idle.set(baton, this.#clock.nowMs());
     this.#forgetOld();

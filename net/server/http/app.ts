@@ -62,7 +62,7 @@ import type { HttpExtension, HttpHandler, HttpRequest, HttpResponse } from "./ht
 import { HttpMetrics, type RouteLabel } from "./metrics.ts";
 import { BodySpace } from "./read_body.ts";
 import { upgradeToRequests } from "./request_socket.ts";
-import { allowedMethods, matchRoute, type RouteMatch } from "./router.ts";
+import { allowedMethods, findRoute, type RouteMatch, unknownRoute } from "./router.ts";
 import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { Drain } from "../waits/drain.ts";
 
@@ -286,7 +286,7 @@ class App {
     let match: RouteMatch | undefined;
     let rejection: unknown;
     try {
-      match = matchRoute(request.method, request.path);
+      match = findRoute(request.method, request.path);
     } catch (error) {
       rejection = error;
     }
@@ -302,7 +302,7 @@ class App {
       request.admit?.();
       const extended = this.#serveExtension(request, principal, false);
       if (extended !== undefined) return extended;
-      if (match === undefined) throw rejection;
+      if (match === undefined) throw rejection ?? unknownRoute(request.method, request.path);
       return { ...match, principal };
     };
     return andThen(principal, serve);

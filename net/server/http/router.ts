@@ -26,13 +26,24 @@ const VARIABLE_DIRECTORIES = ["/v1/databases/", "/v1/cluster/members/", "/v1/tok
  * Throws NodeError not_found or method_not_allowed; see `allowedMethods`.
  */
 export function matchRoute(method: string, given: string): RouteMatch {
+  const match = findRoute(method, given);
+  if (match === undefined) throw unknownRoute(method, given);
+  return match;
+}
+
+export function unknownRoute(method: string, given: string): NodeError {
+  // Do not change the prefix "There is no /v1/". Released clients rely on it to detect an older node.
+  const message = `There is no ${
+    clip(withoutLastSlash(given, method))
+  }; see /v1/openapi.json for the list of routes`;
+  return new NodeError("not_found", message, { unrecognized: "route" });
+}
+
+/** Like `matchRoute`, but returns undefined for an unknown path. An extension may serve it, and an error is costly. */
+export function findRoute(method: string, given: string): RouteMatch | undefined {
   const path = withoutLastSlash(given, method);
   const { methods, variable, inner } = lookUp(path);
-  if (methods === undefined) {
-    // Do not change the prefix "There is no /v1/". Released clients rely on it to detect an older node.
-    const message = `There is no ${clip(path)}; see /v1/openapi.json for the list of routes`;
-    throw new NodeError("not_found", message, { unrecognized: "route" });
-  }
+  if (methods === undefined) return undefined;
   const route = methods.get(method === "HEAD" ? "GET" : method);
   if (route === undefined) {
     throw new NodeError(

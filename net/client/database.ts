@@ -89,6 +89,7 @@ import {
   type StatisticsOptions,
   toStatistics,
 } from "./cluster/statistics_types.ts";
+import { openBackup } from "./calls/open_backup.ts";
 
 /**
  * The contents of a `.db` file. In a browser, a `Blob` for a local file is streamed from disk. A stream can
@@ -479,7 +480,7 @@ export class Database {
     const timeoutMs = options.timeoutMs ?? TRANSFER_MS_DEFAULT;
     checkOptions("backup", options);
     const open = (signal: AbortSignal) =>
-      this.#runner.open({
+      openBackup(this.#runner, options, {
         method: "GET",
         path: this.#backupPath(options, timeoutMs),
         isWrite: false,
@@ -487,9 +488,6 @@ export class Database {
         purpose: "any",
         ...callLimits(options, TRANSFER_MS_DEFAULT),
         signal,
-      }).then((response) => {
-        options.onIndex?.(Number(response.headers.get("walraft-index")));
-        return response;
       });
     const { startTimer } = this.#runner.runtime;
     return downloadStream(open, {

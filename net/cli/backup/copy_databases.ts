@@ -76,7 +76,9 @@ export async function runBackup(
   };
   const groups = database === undefined ? await findGroupsOrWarn(listed, level, context) : [];
   const saveWithMount = new Map(
-    groups?.flatMap(({ names, hasFiles }) => {
+    groups.flatMap(({ names, hasFiles }) => {
+      // `asOf` already gives the databases one time, and a node fetches only a few from its archive concurrently.
+      if (asOf !== undefined && !hasFiles) return [];
       const joint = { ...download, isAllOrNothing: hasFiles && replace };
       const backup = once(() =>
         backUpJointly(client, names, joint, (name, begun) => save(name, begun, names))
@@ -97,7 +99,7 @@ export async function runBackup(
     ? undefined
     : await omittedWith(database, await inClusterOf(database, context));
   if (note !== undefined) output[isStandardOutput(path) ? "stderr" : "stdout"](`${note}\n`);
-  return groups === undefined ? EXIT.failure : code;
+  return code;
 }
 
 /** A problem with the settings must not prevent the backup of the other databases. */
@@ -105,7 +107,7 @@ async function findGroupsOrWarn(
   listed: readonly DatabaseInfo[],
   level: StateOptions["level"],
   { client, signal, output }: ClientContext,
-): Promise<MountGroup[] | undefined> {
+): Promise<MountGroup[]> {
   try {
     return await findMountGroups(listed, client, { level, signal });
   } catch (error) {
@@ -113,7 +115,7 @@ async function findGroupsOrWarn(
     output.stderr(
       `Cannot look for mounts, so each database is saved at its own time: ${describeError(error)}\n`,
     );
-    return undefined;
+    return [];
   }
 }
 

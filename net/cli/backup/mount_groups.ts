@@ -5,12 +5,13 @@ import { databasesIn, SELECT_RECORDS } from "../../../core/group/mounts/record_t
 import type { MountRecord } from "../../../core/service/mounts.ts";
 import { type BackupOptions, type Client, type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
+import { describeError } from "../terminal/describe_error.ts";
 import { inClusterOf } from "./fleet_backup.ts";
 
 type ReadOptions = Pick<BackupOptions, "level" | "signal">;
 
 /** Returns each database's record, or none if the token cannot read the settings. */
-export async function readRecords(client: Client, options: ReadOptions): Promise<Map<string, MountRecord>> {
+async function readRecords(client: Client, options: ReadOptions): Promise<Map<string, MountRecord>> {
   try {
     const settings = client.database(SETTINGS_DATABASE);
     const { rows } = await settings.query<{ database: string; record: string }>(SELECT_RECORDS, [], options);
@@ -39,9 +40,8 @@ export async function findMountGroups(
     ? undefined
     : await client.fleet({ ...options, level: "stale" });
   for (const [cluster, databases] of Map.groupBy(listed, (each) => each.cluster)) {
-    const own = fleet === undefined
-      ? client
-      : client.pinned(fleet.clusters.find(({ name }) => name === cluster));
+    // This is another client even without a fleet, because a stale backup must not discover the other nodes.
+    const own = client.pinned(fleet?.clusters.find(({ name }) => name === cluster));
     const hasSettings = fleet !== undefined || databases.some(({ name }) => name === SETTINGS_DATABASE);
     const records = hasSettings ? await readRecords(own, options) : undefined;
     const { mounts = [] } = await own.cluster(options.signal && { signal: options.signal });
@@ -74,8 +74,28 @@ export async function noteRestOfMount(restored: readonly string[], given: Client
   );
 }
 
-/** @param timesMs the time of each restored database's state */
-export function olderFilesWarnings(
+/**
+ * A failure is only printed, so that it does not stop the restore.
+ * @param timesMs the time of each restored database's state
+ */
+export async function warnAboutOlderFiles(
+  client: Client,
+  timesMs: ReadonlyMap<string, number>,
+  { signal, output }: ClientContext,
+): Promise<void> {
+  try {
+    for (const warning of olderFilesWarnings(await readRecords(client, { signal }), timesMs)) {
+      output.stderr(warning);
+    }
+  } catch (error) {
+    if (signal.aborted) throw error;
+    output.stderr(
+      `Cannot check whether a mount's files are older than its databases: ${describeError(error)}\n`,
+    );
+  }
+}
+
+function olderFilesWarnings(
   records: ReadonlyMap<string, MountRecord>,
   timesMs: ReadonlyMap<string, number>,
 ): string[] {

@@ -9,6 +9,8 @@ export class ClusterLink {
   readonly session: SessionIndex = new SessionIndex();
   /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
   streamUrl: string | undefined;
+  /** The log index of the last backup, and the node that served it. */
+  lastBackup: { readonly index: number; readonly url: string } | undefined;
   lastDiscoveryMs: number = Number.NEGATIVE_INFINITY;
 
   constructor(topology: Topology, clusterId?: string) {

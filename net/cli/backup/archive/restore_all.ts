@@ -23,7 +23,7 @@ import { DatabaseExists, describeLoss, restoreOne, type RestoreOptions } from ".
 import { beginRestore, endRestore, isUnfinished } from "./unfinished_restore.ts";
 import { BeforeArrival, type FleetRestore } from "../fleet_restore.ts";
 import { RangeChange } from "../index_range.ts";
-import { olderFilesWarnings, readRecords } from "../mount_groups.ts";
+import { warnAboutOlderFiles } from "../mount_groups.ts";
 import { once } from "../once.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
 
@@ -113,8 +113,7 @@ export async function runRestoreAll(
     if (describeLoss(settings) !== undefined) run.older.push(SETTINGS_DATABASE);
   }
   // Only this cluster's settings have the records if the archive is its own.
-  const records = await readRecords(fleet === undefined ? client : client.pinned(), { signal });
-  for (const warning of olderFilesWarnings(records, run.timesMs)) output.stderr(warning);
+  await warnAboutOlderFiles(fleet === undefined ? client : client.pinned(), run.timesMs, context);
   await fleet?.copyTokens();
   if (!isOwn) await restoreReleases(source, sinceIndex, context);
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);

@@ -1,5 +1,6 @@
 /** Runs the real client, socket and application on a cluster, and compares each query with its HTTP request. */
 import { deepStrictEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
+import { Abort } from "../../../../core/base/async/abort.ts";
 import { replacing } from "../../../../core/base/replacing.ts";
 import type { QueryRequest } from "../../../../core/service/sql.ts";
 import { manualRuntime } from "../../../../tests/support/client_cluster.ts";
@@ -37,12 +38,12 @@ function serve(cluster: NodeCluster, id: number) {
       ...runtime,
       callSockets,
     });
-  return { seen, metrics, connect, db: connect(true).database("main") };
+  return { app, seen, metrics, connect, db: connect(true).database("main") };
 }
 
-function withCluster(test: (cluster: NodeCluster) => Promise<void>): () => Promise<void> {
+function withCluster(test: (cluster: NodeCluster) => Promise<void>, size = 3): () => Promise<void> {
   return async () => {
-    const cluster = await NodeCluster.start(3);
+    const cluster = await NodeCluster.start(size);
     await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v REAL)");
     await cluster.execute("INSERT INTO t VALUES (1, 3.0), (2, 0.5)");
     await cluster.finish(test(cluster));
@@ -75,6 +76,8 @@ const QUERIES: readonly Parameters<Database["query"]>[] = [
   ["SELECT length(?)", ["é".repeat(9_000)]],
   ["SELECT zeroblob(?)", [40_000]],
   [`SELECT 1 /* ${"\u0001".repeat(4_000)} */`],
+  [`SELECT 2 /* ${"\u0001".repeat(14_000)} */`],
+  ...[16_310, 16_330, 16_350].map((length) => ["SELECT format('%.*c', ?, 'x') AS a", [length]]),
   ["PRAGMA wal_autocheckpoint"],
   ["SELECT * FROM t WHERE id = ?", []],
   ["CALL cache.get(?)", ['{"key":"a"}']],
@@ -84,6 +87,7 @@ const QUERIES: readonly Parameters<Database["query"]>[] = [
   ["DELETE FROM t"],
   ["SELECT 1", [], { maxAgeMs: 5 }],
   ["SELECT 1", [], { timeoutMs: NaN }],
+  ["SELECT 1", [], { level: "x".repeat(200_000) }],
 ] as never;
 
 Deno.test(
@@ -235,4 +239,37 @@ Deno.test(
     node.admission.onConnectionsFull(100);
     equal(node.confirmReads(1_000), undefined);
   }),
+);
+
+Deno.test(
+  "a sole voter needs no round, but still checks the cluster's ID and the timeout",
+  withCluster(async (cluster) => {
+    const { app, db, seen } = serve(cluster, 1);
+    deepStrictEqual(await together(2, () => db.first(LAST)), [{ n: 2 }, { n: 2 }]);
+    deepStrictEqual(seen.queries.map(({ confirmation }) => confirmation), [undefined, undefined]);
+    const statusOf = async (clusterId: string, timeoutMs: number) => {
+      const [statement, params, body] = [{ sql: LAST }, [], { sql: LAST, timeout_ms: timeoutMs }]
+        .map((value) => new TextEncoder().encode(JSON.stringify(value))) as [
+          Uint8Array,
+          Uint8Array,
+          Uint8Array,
+        ];
+      const response = await app({
+        ...{ version: "1.1", method: "POST", path: "/v1/databases/main/query", query: "" },
+        headers: new Map([["authorization", `Bearer ${ADMIN}`], ["walraft-cluster", clusterId]]),
+        body,
+        repeated: { statement, params, timeoutMs, group: { isAlone: true, respond() {} } },
+        signal: new Abort(),
+      });
+      return response.status;
+    };
+    const { clusterId } = cluster.node(1);
+    const cases = [[clusterId, 1_000], ["another", 1_000], [clusterId, 0], [clusterId, 9e9]] as const;
+    deepStrictEqual(await Promise.all(cases.map(([id, timeoutMs]) => statusOf(id, timeoutMs))), [
+      200,
+      409,
+      400,
+      400,
+    ]);
+  }, 1),
 );

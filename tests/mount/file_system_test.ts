@@ -79,6 +79,25 @@ test(
 );
 
 test(
+  "hard links share their content and locks, even if the only name that was used is gone",
+  "delete",
+  async ({ directory, covered }) => {
+    const output = await python(
+      directory,
+      `
+    under = "/proc/${Deno.pid}/fd/${covered.number}/state/"
+    for name, drop in [("a", os.remove), ("b", lambda path: os.rename("other", path))]:
+      open(under + name, "w").write("old"); os.link(under + name, under + name + "2"); open("other", "w").close()
+      first = os.open(name, os.O_RDWR); os.pread(first, 3, 0); fcntl.flock(first, fcntl.LOCK_EX); drop(name)
+      second = os.open(name + "2", os.O_RDWR); os.pwrite(second, b"new", 0); print(os.pread(first, 3, 0).decode())
+      attempt(fcntl.flock, second, fcntl.LOCK_EX | fcntl.LOCK_NB); os.close(first); os.close(second)
+      os.chmod(name + "2", 0o604); print(oct(os.stat(under + name + "2").st_mode))`,
+    );
+    strictEqual(output, "new EAGAIN 0o100604 new EAGAIN 0o100604");
+  },
+);
+
+test(
   "locks wait, wake, can be interrupted, and end with their descriptor or process",
   "delete",
   async ({ directory }) => {

@@ -56,7 +56,7 @@ export class LocalInode implements Inode {
   links: Link[] = [];
   /** They reach the file even after it is deleted. The root has one for as long as it is mounted. */
   readonly descriptors: Set<Descriptor> = new Set();
-  /** The attributes after its last name was removed. A FIFO or an `O_PATH` file is open without a descriptor here. */
+  /** The attributes after its last known name was removed. An open FIFO or `O_PATH` file has no descriptor here. */
   lastStatus: FileStatus | undefined;
   readonly #onWrite: WriteObserver;
 

@@ -26,6 +26,7 @@ export class LocalTree {
     const inode = this.#byIdentity.get(identity) ?? this.#newInode(identity);
     this.#byIdentity.set(identity, inode);
     inode.links = isDirectory(status) ? [link] : [link, ...without(inode.links, link)];
+    inode.lastStatus = undefined;
     return inode;
   }
 
@@ -92,8 +93,8 @@ export class LocalTree {
     if (to !== undefined) inode.links.unshift(to);
     if (inode.links.length > 0) return;
     inode.lastStatus = { ...status, links: isDirectory(status) ? 0 : status.links - 1 };
-    // The disk may give its number to a new file.
-    this.forget(inode);
+    // The disk may give its number to a new file, unless it has names that the kernel has not looked up yet.
+    if (inode.lastStatus.links === 0) this.forget(inode);
   }
 }
 

@@ -169,6 +169,17 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     deepStrictEqual([await again.ended, /redirected to output/.test(again.log)], [1, true]);
     ok(!again.log.includes("Mounted"));
   },
+
+  async "a mount waits for a cluster that has not started yet"(cluster) {
+    await cluster.nodes[0]!.stop();
+    await using early = mount(cluster, "early", "early");
+    try {
+      await early.logged(/No response yet/);
+    } finally {
+      cluster.nodes[0]!.start();
+    }
+    await early.logged(/Mounted/);
+  },
 };
 
 Deno.test("mount --files", { ignore }, async (t) => {

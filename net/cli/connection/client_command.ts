@@ -126,7 +126,7 @@ function readCaCertificate(reader: OptionReader): string | undefined {
   );
 }
 
-type Tries = Pick<ClientOptions, "fetch" | "attemptsMax" | "discover">;
+type Tries = Pick<ClientOptions, "fetch" | "attemptsMax" | "discover"> & { readonly waitsForStart?: boolean };
 
 /** Creates a client that prints a notice to `output` if no node responds promptly. */
 export function openClient(
@@ -134,17 +134,17 @@ export function openClient(
     token: ClientOptions["token"];
   },
   output: Pick<Output, "stderr">,
-  { fetch = outgoingFetch, ...tries }: Tries = {},
+  { fetch = outgoingFetch, waitsForStart = false, ...tries }: Tries = {},
 ): Client {
   const trusted = authority === undefined ? fetch : trustingFetch(authority);
   const client: Client = connect(urls, {
-    ...hasOwnTimeout ? {} : { attemptsMax: DEFAULTS.attemptsMax },
+    ...hasOwnTimeout || waitsForStart ? {} : { attemptsMax: DEFAULTS.attemptsMax },
     ...tries,
     // Print no notice for a client that is limited to one attempt. Such a client only checks whether a node
     // is reachable.
     fetch: tries.attemptsMax === 1
       ? trusted
-      : untilFirstResponse(trusted, () => client.nodes.urls, timeoutMs, output),
+      : untilFirstResponse(trusted, () => client.nodes.urls, { timeoutMs, waitsForStart }, output),
     timeoutMs,
     ...(token === undefined ? {} : { token }),
   });

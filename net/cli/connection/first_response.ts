@@ -12,15 +12,16 @@ const UNRESPONSIVE_MS_MAX = 1_000;
  * one second, and fails immediately if every node refuses the connection. After the first response, the
  * client retries as usual, because a refused connection then probably means that a node is restarting.
  * @param urls returns the client's current list of node URLs
+ * @param waitsForStart whether to retry refused connections from the start, as a service must while a machine boots
  */
 export function untilFirstResponse(
   fetch: Fetch,
   urls: () => readonly string[],
-  timeoutMs: number,
+  { timeoutMs, waitsForStart }: { readonly timeoutMs: number; readonly waitsForStart?: boolean },
   output: Pick<Output, "stderr">,
 ): Fetch {
   const rejected = new Set<string>();
-  const startMs = performance.now();
+  let startMs: number | undefined;
   let isUnresponsive = true;
   const print = () => {
     if (isUnresponsive) {
@@ -31,6 +32,7 @@ export function untilFirstResponse(
   let hasResponded = false;
   return async (url, init) => {
     if (hasResponded) return await fetch(url, init);
+    startMs ??= performance.now();
     const timer = setTimeout(print, Math.max(0, startMs + UNRESPONSIVE_MS_MAX - performance.now()));
     try {
       const response = await fetch(url, init);
@@ -39,7 +41,7 @@ export function untilFirstResponse(
     } catch (error) {
       // `fetch` reports the underlying error in `cause`.
       const { cause } = error as { readonly cause?: unknown };
-      if (!/connection refused|ECONNREFUSED/i.test(`${error} ${cause}`)) throw error;
+      if (waitsForStart || !/connection refused|ECONNREFUSED/i.test(`${error} ${cause}`)) throw error;
       rejected.add(url);
       const isRejected = (node: string) => [...rejected].some((each) => each.startsWith(`${node}/`));
       if (hasResponded || !urls().every(isRejected)) throw error;

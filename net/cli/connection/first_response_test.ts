@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
 import { freePorts } from "../../../tests/support/free_ports.ts";
 import { clusterResponse, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { openClient } from "./client_command.ts";
+import { untilFirstResponse } from "./first_response.ts";
 
 const clientOf = (urls: readonly string[], timeoutMs = 60_000) => {
   const output = { err: "", stderr: (text: string) => void (output.err += text) };
@@ -32,6 +34,15 @@ Deno.test("a command finds the one running node, and retries a node that has res
   node.script = (_, self) => rejections-- > 0 ? failure("stopping") : clusterResponse([self], self);
   await client.cluster();
   assert.ok(rejections < 1);
+});
+
+Deno.test("a command's own work before its first request does not count as waiting", async () => {
+  const output = { err: "", stderr: (text: string) => void (output.err += text) };
+  const respond = () => delay(5, new Response());
+  const wrapped = untilFirstResponse(respond, () => ["http://node"], { timeoutMs: 5_000 }, output);
+  await delay(1_010);
+  await wrapped("http://node/v1/cluster", {} as never);
+  assert.equal(output.err, "");
 });
 
 Deno.test("a command reports after a second which node it is waiting for", async () => {

@@ -57,6 +57,7 @@ export async function withMountContext<T>(
   const client = openClient(
     { ...options, token: renewed === undefined ? options.token : currentToken },
     output,
+    { waitsForStart: command === "mount" },
   );
   const cluster = connectMounts({ ...options, urls: client.nodes.urls, token: renewed ?? options.token });
   try {

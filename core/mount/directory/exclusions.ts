@@ -17,7 +17,7 @@ export function patternProblem(pattern: string): string | undefined {
   if (pattern.startsWith("!")) return "negation is not supported; write \\! for a literal !";
   if (pattern.startsWith("#")) return "it would be a comment; write \\# for a literal #";
   if (/^[\s/]*$/.test(pattern)) {
-    return "it matches nothing; write a name or a path, such as '*.log' or /cache";
+    return "it matches nothing; write a name or a path, such as '*.tmp' or /cache";
   }
   if (/\p{Cc}|(?<!\\)\\$/u.test(pattern)) return "it has a control character, or ends in a backslash";
   if (/(^|\/)\.\.?(\/|$)|\/\//.test(pattern)) {

@@ -17,7 +17,7 @@ export const DIRECTORY_OPTIONS = [
     kind: "texts",
     name: "exclude",
     value: "PATTERN",
-    help: "with --files, keep matching files local, as in .gitignore: '*.log' or /cache; can be repeated",
+    help: "with --files, keep matching files local, as in .gitignore: '*.tmp' or /cache; can be repeated",
   },
 ] as const satisfies readonly OptionSpec[];
 

@@ -27,7 +27,7 @@ export const MOUNT = clientCommand({
   timeout: { defaultMs: 30_000, help: "how long to try to reach the cluster at startup" },
   examples: [
     "walraft mount pb_data --replicate data.db=shop --files shop-files -- pocketbase serve --dir pb_data",
-    "walraft mount data --replicate app.db=app --files app-files --exclude '*.log' --import",
+    "walraft mount data --replicate app.db=app --files app-files --exclude '/logs/*' --import",
   ],
   notes:
     `A commit succeeds only after a majority of nodes has it. Without --files, the directory's other files stay on

@@ -7,8 +7,11 @@ import { InvalidMessage } from "./websocket_frames.ts";
 export const CALLS_PATH = "/v1/calls";
 /** The WebSocket subprotocol, which is also the format's version. */
 export const CALLS_PROTOCOL = "walraft-calls1";
-/** In the handshake's response, this header names the request header that showed a proxy. */
-export const PROXIED_HEADER = "walraft-proxied";
+/**
+ * Shows that no HTTP proxy handled a handshake, even one that adds no header. A proxy that parses the request removes
+ * the value's leading space. The node repeats the header in its response only if it arrived unchanged.
+ */
+export const DIRECT_HEADER = { name: "walraft-direct", value: " 1" } as const;
 
 /** These limits are part of the format, so changing one needs a new version. */
 export const CALL_LIMITS = {

@@ -6,6 +6,7 @@
  * - both of those headers in one request
  */
 import { Buffer } from "node:buffer";
+import { DIRECT_HEADER } from "../../common/call_messages.ts";
 
 /** The declared body length, or `chunked`. */
 type BodyFraming = number | "chunked";
@@ -42,6 +43,8 @@ const LF = 0x0a;
 const SPACE = 0x20;
 const TAB = 0x09;
 const COLON = 0x3a;
+/** This header counts only in its exact form, which parsing loses. */
+const DIRECT_LINE = `\r\n${DIRECT_HEADER.name}: ${DIRECT_HEADER.value}\r\n`;
 
 /** Real clients send fewer headers than this. The limit bounds the cost of building each request's header map. */
 export const HEADER_COUNT_MAX = 128;
@@ -107,6 +110,7 @@ export function parseHead(bytes: Uint8Array, start: number, end: number): Reques
   else if (!headers.has("host")) throw new HeadRejected(400, "The host header is missing");
   // The host in the request target overrides the header (RFC 9112, 3.2.2).
   if (authority !== undefined) headers.set("host", authority);
+  if (headers.has(DIRECT_HEADER.name) && !text.includes(DIRECT_LINE)) headers.delete(DIRECT_HEADER.name);
   const expect = headers.get("expect");
   if (expect !== undefined && expect.toLowerCase() !== "100-continue") {
     throw new HeadRejected(417, "The only expectation supported is 100-continue");

@@ -22,6 +22,12 @@ function rejection(text: string): HeadRejected {
   throw new Error(`Accepted: ${JSON.stringify(text)}`);
 }
 
+Deno.test("the header walraft-direct is dropped if a proxy rewrote its line", () => {
+  const lines = ["walraft-direct:  1", "walraft-direct: 1", "Walraft-Direct:  1"];
+  const heads = lines.map((line) => parse(`GET /v1/calls HTTP/1.1\r\nhost: h\r\n${line}\r\n\r\n`));
+  assert.deepEqual(heads.map(({ headers }) => headers.has("walraft-direct")), [true, false, false]);
+});
+
 Deno.test("parses method, path, query, headers and framing", () => {
   const head = parse(
     "POST /v1/x?timeout_ms=5&a HTTP/1.1\r\nHost: h\r\nContent-Length:  12 \r\nX-A:\t b c\t\r\nx-a: d\r\nEmpty:\r\n\r\n",

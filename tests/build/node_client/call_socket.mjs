@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { execFile, execFileSync } from "node:child_process";
 import { channel } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { createServer as createHttpServer } from "node:http";
+import { createServer as createHttpServer, request as httpRequest } from "node:http";
 import { connect as dial, createServer } from "node:net";
 import process from "node:process";
 import { test } from "node:test";
@@ -256,6 +256,31 @@ test("a proxy that adds a forwarding header gets HTTP, unless the socket is forc
   // A stale read causes no discovery, which would bypass the proxy.
   await open(proxy.url, { level: "stale" }, "proxy");
   await open(proxy.url, { level: "stale", socket: true });
+});
+
+test("an HTTP proxy that adds no header gets HTTP too", async (context) => {
+  const forward = ({ url, method, headers }) => httpRequest(urls[0] + url, { method, headers, agent: false });
+  const server = createHttpServer((request, response) => {
+    request.pipe(forward(request)).on("response", (reply) => {
+      reply.pipe(response.writeHead(reply.statusCode, reply.headers));
+    });
+  });
+  server.on("upgrade", (request, client) => {
+    forward(request).end().on("upgrade", ({ headers }, node) => {
+      const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+      client.unref().on("error", () => {}).write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`);
+      client.pipe(node.unref().on("error", () => {})).pipe(client);
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  context.after(() => server.close());
+  const url = `http://127.0.0.1:${server.address().port}`;
+  let path;
+  const onCall = ({ transport, httpReason }) => path = httpReason ?? transport;
+  const db = connect(url, { token, database: NAME, level: "stale", onCall });
+  do await db.query("SELECT 1"); while (path === "connecting");
+  equal(path, "proxy");
+  await openOnly(url);
 });
 
 test("a lost response is replayed with a key, and reported without one", async (context) => {

@@ -1,5 +1,5 @@
 /** Opens a call socket through the dispatcher behind Node.js's `fetch`, so that its proxy and certificates apply. */
-import { CALLS_PATH, CALLS_PROTOCOL, PROXIED_HEADER } from "../../../common/call_messages.ts";
+import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER } from "../../../common/call_messages.ts";
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import { toBase64 } from "../../values/json_values.ts";
 import type { Runtime } from "../runtime.ts";
@@ -57,8 +57,6 @@ interface Upgrade {
 
 /** A healthy node responds within milliseconds. Until then, the handshake occupies a connection of the pool. */
 const HANDSHAKE_MS_MAX = 3_000;
-/** A node sends none of these except the first, which reports what a proxy added to the request. */
-const PROXY_SIGNS = [PROXIED_HEADER, "via", "server"];
 
 /** Rejects if the node, or anything in between, does not accept the socket. */
 export async function openSocket(handshake: Handshake): Promise<Opened> {
@@ -82,7 +80,7 @@ export async function openSocket(handshake: Handshake): Promise<Opened> {
   // Waiting calls cause pings, so only an idle or half-closed socket times out.
   socket.on("timeout", () => socket.writableEnded ? socket.destroy() : calls.retire());
   socket.setTimeout(IDLE_MS);
-  return { socket: calls, isProxied: PROXY_SIGNS.some((name) => header(name) !== null) };
+  return { socket: calls, isProxied: header(DIRECT_HEADER.name) === null };
 }
 
 function upgrade({ node, dispatcher, version, url, clusterId, token }: Handshake, key: string) {
@@ -93,6 +91,7 @@ function upgrade({ node, dispatcher, version, url, clusterId, token }: Handshake
     "sec-websocket-protocol": CALLS_PROTOCOL,
     "sec-websocket-version": "13",
     "walraft-cluster": clusterId,
+    [DIRECT_HEADER.name]: DIRECT_HEADER.value,
     ...token !== undefined && { authorization: `Bearer ${token}` },
   };
   const sent = node.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");

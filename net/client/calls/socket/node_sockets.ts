@@ -5,6 +5,7 @@ import { globalDispatcher, hasStockFetch, knownUndici, PLAIN_VALUE } from "../tr
 import type { Dispatcher } from "../transport/pool_transport.ts";
 import type { CallSocket } from "./call_socket.ts";
 import { type NodeModules, openSocket } from "./node_handshake.ts";
+import { hasPoolRules } from "./pool_rules.ts";
 import { SocketOpener } from "./socket_opener.ts";
 
 /** One client's access to call sockets. */
@@ -26,14 +27,12 @@ export interface CallSockets {
 /** More than the nodes of a large fleet. Beyond this, the oldest opener is no longer shared. */
 const OPENERS_MAX = 1_024;
 
-/** `EnvHttpProxyAgent` contains a `ProxyAgent`, which contains an `Agent`, which contains its options. */
-const AGENT_DEPTH_MAX = 3;
+/** undici publishes these events of each request to diagnostics channels. */
+const REQUEST_EVENTS = ["create", "bodySent", "headers", "trailers", "error"];
 
 /** By node URL and cluster ID. All clients of a process share the sockets, because some programs make one per request. */
 const shared = new Map<string, SocketOpener<Dispatcher>>();
 
-let checkedDispatcher: object | undefined;
-let isLimitedDispatcher = false;
 let checkedTimeout: unknown;
 let isStockTimeout = false;
 
@@ -41,8 +40,8 @@ export class NodeSockets implements CallSockets {
   readonly #node: NodeModules;
   readonly #runtime: Pick<Runtime, "nowMs" | "startTimer">;
   readonly #version: 1 | 2;
-  /** Tracing libraries subscribe to this channel. */
-  readonly #requests: { readonly hasSubscribers: boolean };
+  /** Tracing libraries subscribe to these channels. */
+  readonly #channels: readonly { readonly hasSubscribers: boolean }[];
   /** The openers that this client has used, by node URL. */
   readonly #used = new Map<
     string,
@@ -61,7 +60,8 @@ export class NodeSockets implements CallSockets {
     this.#node = node;
     this.#runtime = runtime;
     this.#version = version;
-    this.#requests = node.getBuiltinModule("node:diagnostics_channel").channel("undici:request:create");
+    const diagnostics = node.getBuiltinModule("node:diagnostics_channel");
+    this.#channels = REQUEST_EVENTS.map((event) => diagnostics.channel(`undici:request:${event}`));
   }
 
   socketFor(
@@ -71,12 +71,12 @@ export class NodeSockets implements CallSockets {
     isForced: boolean,
   ): CallSocket | HttpReason {
     if (!isForced && !hasStockFetch()) return "fetch";
-    if (!isForced && this.#requests.hasSubscribers) return "tracing";
+    if (!isForced && this.#channels.some((channel) => channel.hasSubscribers)) return "tracing";
     if (!hasStockTimeout()) return "timers";
     if (clusterId === undefined) return "connecting";
     const dispatcher = globalDispatcher(this.#version);
     if (dispatcher === undefined) return "fetch";
-    if (!isForced && isLimited(dispatcher)) return "pool";
+    if (!isForced && hasPoolRules(dispatcher)) return "pool";
     if (!this.#isPlain(token)) return "call";
     const opener = this.#openerOf(url, clusterId);
     const socket = opener.current(dispatcher, isForced);
@@ -111,21 +111,6 @@ export class NodeSockets implements CallSockets {
     this.#used.set(url, { clusterId, opener });
     return opener;
   }
-}
-
-/** A handshake would make calls wait for its connection, and the socket would evade the application's limit. */
-function isLimited(dispatcher: object): boolean {
-  if (dispatcher === checkedDispatcher) return isLimitedDispatcher;
-  checkedDispatcher = dispatcher;
-  return isLimitedDispatcher = hasConnectionLimit(dispatcher, AGENT_DEPTH_MAX);
-}
-
-/** undici keeps an agent's options, and the agents inside a proxy agent, under private symbols. */
-function hasConnectionLimit(value: unknown, depth: number): boolean {
-  if (typeof value !== "object" || value === null) return false;
-  if (Reflect.get(value, "connections") > 0) return true;
-  return depth > 0 &&
-    Object.getOwnPropertySymbols(value).some((key) => hasConnectionLimit(Reflect.get(value, key), depth - 1));
 }
 
 /** Calls on a socket share a timer, which could belong to a fake clock that the test has since removed. */

@@ -38,6 +38,7 @@ class Agent {
       upgrade: "WebSocket",
       "sec-websocket-accept": accept.digest("base64"),
       "sec-websocket-protocol": CALLS_PROTOCOL,
+      "walraft-direct": "1",
       ...this.response,
     }, socket);
   }
@@ -124,15 +125,13 @@ Deno.test("an invalid or rejected handshake is retried after a growing pause", a
 });
 
 Deno.test("a socket through a proxy serves only a client that asked for it", async () => {
-  for (const name of ["walraft-proxied", "via", "server"]) {
-    using s = open();
-    s.agent.response = { [name]: "a" };
-    equal(await s.call(5), "proxy");
-    s.runtime.advance(1_000);
-    await s.call(5);
-    deepStrictEqual(s.agent.sockets.map(({ writableEnded }) => writableEnded), [true]);
-    deepStrictEqual([await s.call(2, true), await s.call()], ["socket", "proxy"]);
-  }
+  using s = open();
+  s.agent.response = { "walraft-direct": undefined };
+  equal(await s.call(5), "proxy");
+  s.runtime.advance(1_000);
+  await s.call(5);
+  deepStrictEqual(s.agent.sockets.map(({ writableEnded }) => writableEnded), [true]);
+  deepStrictEqual([await s.call(2, true), await s.call()], ["socket", "proxy"]);
 });
 
 Deno.test("mocks, tracing and fake timers that are installed later get HTTP", async () => {
@@ -142,9 +141,12 @@ Deno.test("mocks, tracing and fake timers that are installed later get HTTP", as
   const reasons = [undefined, s.clusterId].map((id) => s.client.socketFor("http://a/p", id, "a\n", true));
   deepStrictEqual(reasons, ["connecting", "call"]);
   const listener = (): void => {};
-  channel("undici:request:create").subscribe(listener);
-  deepStrictEqual(await both(), ["tracing", "socket"]);
-  channel("undici:request:create").unsubscribe(listener);
+  for (const event of ["create", "bodySent", "headers", "trailers", "error"]) {
+    channel(`undici:request:${event}`).subscribe(listener);
+    const paths = await both();
+    channel(`undici:request:${event}`).unsubscribe(listener);
+    deepStrictEqual(paths, ["tracing", "socket"], event);
+  }
   globalThis.fetch = () => Promise.reject(new Error("mocked"));
   deepStrictEqual(await both(), ["fetch", "socket"]);
   Reflect.set(globalThis, KEY, new class MockAgent {}());
@@ -166,4 +168,27 @@ Deno.test("a limited pool keeps HTTP, because a handshake would take one of its 
     deepStrictEqual([await s.call(6), dispatcher.requests.length], ["pool", 0]);
   }
   equal(await s.call(2, true), "socket");
+});
+
+Deno.test("a pool with a rule that the socket would evade keeps HTTP", async () => {
+  const pathWith = async (options: object, factory = function defaultFactory() {}) => {
+    using s = open();
+    Object.assign(s.agent, { [Symbol("options")]: options, [Symbol("factory")]: factory });
+    return await s.call(5);
+  };
+  const strict = {
+    headersTimeout: 299_999,
+    bodyTimeout: 1,
+    keepAliveTimeout: 3_999,
+    keepAliveMaxTimeout: 10,
+    maxResponseSize: 1e9,
+    maxRequestsPerClient: 100,
+    clientTtl: 60_000,
+    pipelining: 0,
+    interceptors: { Client: [] },
+  };
+  for (const [name, value] of Object.entries(strict)) equal(await pathWith({ [name]: value }), "pool", name);
+  equal(await pathWith({}, function ownFactory() {}), "pool");
+  const lenient = { headersTimeout: 300_000, bodyTimeout: 0, keepAliveTimeout: 4_000, maxResponseSize: -1 };
+  equal(await pathWith({ ...lenient, pipelining: 10, connections: null, interceptors: [] }), "socket");
 });

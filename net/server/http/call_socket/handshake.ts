@@ -1,7 +1,7 @@
 /** Accepts a call socket. The process that has the connection then serves it; see `HttpConnection`. */
 import { createHash } from "node:crypto";
 import { NodeError } from "../../../../core/base/errors.ts";
-import { CALLS_PATH, CALLS_PROTOCOL, PROXIED_HEADER } from "../../../common/call_messages.ts";
+import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER } from "../../../common/call_messages.ts";
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import type { Access } from "../../access/access.ts";
 import { bearerToken, proxySign } from "../auth.ts";
@@ -24,13 +24,13 @@ export async function acceptCalls(handshake: HttpRequest, access: Access): Promi
   handshake.admit?.();
   requireCluster(handshake, access.nodeFor(principal).clusterId);
   const accept = createHash("sha1").update(keyOf(handshake) + ACCEPT_SUFFIX).digest("base64");
-  const sign = proxySign(handshake);
+  const isDirect = handshake.headers.has(DIRECT_HEADER.name) && proxySign(handshake) === undefined;
   const headers = [
     "upgrade: websocket",
     "connection: upgrade",
     `sec-websocket-accept: ${accept}`,
     `sec-websocket-protocol: ${CALLS_PROTOCOL}`,
-    ...sign === undefined ? [] : [`${PROXIED_HEADER}: ${sign}`],
+    ...isDirect ? [`${DIRECT_HEADER.name}: 1`] : [],
   ];
   return { status: 101, headers, body: [] };
 }

@@ -17,6 +17,7 @@ const HEADERS = {
   "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==",
   "sec-websocket-protocol": `walraft-calls9, ${CALLS_PROTOCOL}`,
   "sec-websocket-version": "13",
+  "walraft-direct": "1",
 };
 
 const handshake = (headers = {}) => ({ target: CALLS_PATH, headers: { ...HEADERS, ...headers } });
@@ -24,13 +25,16 @@ const handshake = (headers = {}) => ({ target: CALLS_PATH, headers: { ...HEADERS
 Deno.test("the handshake is accepted from an allowed origin, and reports a proxy", async () => {
   const fixture = appFixture({ token: "the-admin", corsOrigins: ["https://app.example"] });
   const { status, response } = await send(fixture, handshake({ origin: "https://app.example" }));
-  const names = ["sec-websocket-accept", "sec-websocket-protocol", "walraft-proxied"];
+  const names = ["sec-websocket-accept", "sec-websocket-protocol", "walraft-direct"];
   deepStrictEqual(
     [status, ...names.map((name) => headerOf(response, name))],
-    [101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", CALLS_PROTOCOL, undefined],
+    [101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", CALLS_PROTOCOL, "1"],
   );
   const proxied = await send(fixture, handshake({ "x-real-ip": "192.0.2.1" }));
-  equal(headerOf(proxied.response, "walraft-proxied"), "x-real-ip");
+  equal(headerOf(proxied.response, "walraft-direct"), undefined);
+  const { "walraft-direct": _, ...headers } = HEADERS;
+  const rewritten = await send(fixture, { target: CALLS_PATH, headers });
+  deepStrictEqual([rewritten.status, headerOf(rewritten.response, "walraft-direct")], [101, undefined]);
 });
 
 Deno.test("the handshake is rejected like any other request", async () => {

@@ -99,7 +99,7 @@ export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Run
     // Next.js may replace the global function after the client is created.
     fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...init }),
     pool: customFetch === undefined ? NodePool.open((url, init) => runtime.fetch(url, init)) : undefined,
-    callSockets: customFetch === undefined ? NodeSockets.open({ nowMs, startTimer }) : undefined,
+    callSockets: customFetch === undefined ? NodeSockets.open(nowMs) : undefined,
     resendsStrings: "Deno" in globalThis && isGlobalFetch,
     isolatesRequests: "WebSocketPair" in globalThis,
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,

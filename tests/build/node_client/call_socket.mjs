@@ -331,6 +331,25 @@ test("a script exits after its last call, although a socket is open or its hands
   }
 });
 
+test("a script exits although fake timers were installed during its last call", async () => {
+  const script = `import { connect } from "walraft";
+    let path;
+    const onCall = ({ transport }) => path = transport;
+    const db = connect("${
+    urls[1]
+  }", { token: "${token}", database: "${NAME}", discover: false, socket: true, onCall });
+    while (path !== "socket") await db.query("SELECT 1");
+    const last = db.query("SELECT 1");
+    const real = { setTimeout, clearTimeout };
+    Object.assign(globalThis, { setTimeout: () => 0, clearTimeout: () => {} });
+    await last;
+    Object.assign(globalThis, real);
+    console.log(path);
+    setTimeout(() => process.exit(1), 2_000).unref();`;
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script]);
+  equal(stdout, "socket\n");
+});
+
 async function leaderIndex() {
   await http.query("SELECT 1");
   return urls.indexOf(`http://${(await admin.cluster()).leaderHttpAddress}`);

@@ -35,6 +35,8 @@ const shared = new Map<string, SocketOpener<Dispatcher>>();
 
 let checkedTimeout: unknown;
 let isStockTimeout = false;
+/** Set before the first socket opens. */
+let stockTimers: Pick<typeof globalThis, "setTimeout" | "clearTimeout"> | undefined;
 
 export class NodeSockets implements CallSockets {
   readonly #node: NodeModules;
@@ -50,9 +52,10 @@ export class NodeSockets implements CallSockets {
   #plainToken: string | undefined;
 
   /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
-  static open(runtime: Pick<Runtime, "nowMs" | "startTimer">): NodeSockets | undefined {
+  static open(nowMs: Runtime["nowMs"]): NodeSockets | undefined {
     const undici = knownUndici();
     if (undici === undefined) return undefined;
+    const runtime = { nowMs, startTimer: startStockTimer };
     return new NodeSockets(Reflect.get(globalThis, "process") as NodeModules, runtime, undici < 8 ? 1 : 2);
   }
 
@@ -113,9 +116,17 @@ export class NodeSockets implements CallSockets {
   }
 }
 
-/** Calls on a socket share a timer, which could belong to a fake clock that the test has since removed. */
+/** Calls on a socket share a real timer, so a test that advances a fake clock would not see them time out. */
 function hasStockTimeout(): boolean {
   if (setTimeout === checkedTimeout) return isStockTimeout;
   checkedTimeout = setTimeout;
-  return isStockTimeout = Function.prototype.toString.call(setTimeout).includes("new Timeout(");
+  isStockTimeout = Function.prototype.toString.call(setTimeout).includes("new Timeout(");
+  if (isStockTimeout) stockTimers ??= { setTimeout, clearTimeout };
+  return isStockTimeout;
+}
+
+/** A test can install fake timers during a call. They would neither stop the socket's timer nor keep it running. */
+function startStockTimer(ms: number, callback: () => void): () => void {
+  const timer = stockTimers!.setTimeout(callback, ms);
+  return () => stockTimers!.clearTimeout(timer);
 }

@@ -59,6 +59,8 @@ export const TICK_MS = 250;
  * spares the socket if the application blocked its event loop.
  */
 const SILENT_TICKS = { ping: 4, dead: 16 } as const;
+/** A response that arrives over this many ticks has filled the network's buffers, and later responses would wait there. */
+const SLOW_RESPONSE_TICKS = 2;
 /** Node.js also closes idle HTTP connections after this long. A frozen process must not resume on an older one. */
 export const IDLE_MS = 4_000;
 /** Smaller messages let the application and the node work at the same time. */
@@ -81,6 +83,8 @@ export class CallSocket {
   #stopTicks: (() => void) | undefined;
   #silentTicks = 0;
   #isPingDue = false;
+  /** One response of which only a part has arrived. The node alternates between them, so any one shows their speed. */
+  #partial: { readonly id: number; ticks: number } | undefined;
   /** The time of the last input. Only the wall clock is certain to advance while a machine is suspended. */
   #receivedWallMs = Date.now();
 
@@ -103,8 +107,9 @@ export class CallSocket {
     return this.#state === "open";
   }
 
+  /** Whether a new call should use HTTP for now. */
   get isFull(): boolean {
-    return this.#waiters.size >= CALL_LIMITS.callsMax;
+    return this.#waiters.size >= CALL_LIMITS.callsMax || (this.#partial?.ticks ?? 0) >= SLOW_RESPONSE_TICKS;
   }
 
   /** The socket must be usable. */
@@ -191,9 +196,14 @@ export class CallSocket {
     if (id > this.#lastId || waiter?.isSent === false) throw new InvalidMessage("a response has no call");
     if (kind === EntryKind.result) waiter && this.#onResult(message, view, entry, waiter);
     else if (kind === EntryKind.response) this.#remove(id)?.onResponse(detail, message.subarray(start, end));
-    else if (kind === EntryKind.part) waiter?.onPart(detail, message.subarray(start, end));
+    else if (kind === EntryKind.part) waiter && this.#onPart(waiter, detail, message.subarray(start, end));
     else if (kind === EntryKind.declined) this.#giveBack(id);
     else throw new InvalidMessage(`an entry has the unknown kind ${kind}`);
+  }
+
+  #onPart(waiter: Waiter, status: number, bytes: Uint8Array): void {
+    this.#partial ??= { id: waiter.id, ticks: 0 };
+    waiter.onPart(status, bytes);
   }
 
   #onClosing(lastStartedId: number): void {
@@ -213,6 +223,7 @@ export class CallSocket {
   }
 
   #remove(id: number): Waiter | undefined {
+    if (this.#partial?.id === id) this.#partial = undefined;
     const waiter = this.#waiters.remove(id);
     if (waiter === undefined || this.#waiters.size > 0) return waiter;
     this.#stopTicks?.();
@@ -263,6 +274,7 @@ export class CallSocket {
   readonly #tick = (): void => {
     this.#stopTicks = this.#runtime.startTimer(TICK_MS, this.#tick);
     this.#silentTicks++;
+    if (this.#partial !== undefined) this.#partial.ticks++;
     if (this.#silentTicks >= SILENT_TICKS.dead) return this.onClosed(new Error("it stopped responding"));
     // The ping waits until earlier bytes have left, and the node then gets the usual time to respond.
     if (this.#silentTicks === SILENT_TICKS.ping) this.#isPingDue = true;

@@ -112,6 +112,31 @@ Deno.test("messages stay within their limit, and calls beyond the socket's limit
   ok(s.sent.entries.slice(0, 80).every(([, , , payload], at) => payload.endsWith(at % 2 === 0 ? "}" : "]")));
 });
 
+Deno.test("calls use HTTP while a long response arrives slowly, but not while a call only runs slowly", async () => {
+  const s = open();
+  const [, slow, quick] = [s.read(), s.read(), s.read()];
+  await turns();
+  s.reply([EntryKind.part, 3, 200, " "]);
+  await s.advance(250);
+  s.reply(response(3));
+  await quick;
+  await s.advance(500);
+  s.reply([EntryKind.part, 2, 200, " "]);
+  await s.advance(250);
+  const [early] = [s.read(), await turns()];
+  s.reply([EntryKind.part, 4, 200, " "], [EntryKind.part, 2, 200, " "], response(4));
+  await early;
+  await s.advance(250);
+  const [late] = [s.read(), await turns()];
+  equal(s.callCount(), 4);
+  equal(await late, "http");
+  s.reply(response(2));
+  await slow;
+  void s.read();
+  await turns();
+  deepStrictEqual([s.callCount(), s.paths()], [5, ["socket", "socket", "busy", "socket"]]);
+});
+
 Deno.test("onCall gives the reason for using HTTP", async () => {
   const s = open();
   await s.db.query("SELECT ?", ["x".repeat(17_000)]);

@@ -17,7 +17,7 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "net/client/streams": [],
   "core/mount": [],
   "net/mount/connection": [],
-  "net/mount/files": ["tests/mount/file_system_test.ts"],
+  "net/mount/files": ["tests/mount/file_system_test.ts", "tests/mount/guarded_operations_test.ts"],
   "net/mount/fuse": ["tests/mount/file_system_test.ts"],
   "net/server/relay": [],
   "net/protocols/mysql/session": [],

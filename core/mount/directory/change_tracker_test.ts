@@ -185,3 +185,22 @@ Deno.test("a file that was deleted underneath the mount is not confused with the
     await b.mount();
     deepStrictEqual(["one", "two", "new"].map((path) => b.disk.text(path)), ["one", "later", "later"]);
   }));
+
+Deno.test("a rename or a link cannot add a file that a successor could not restore", () =>
+  withMachines(async (a, b) => {
+    const files = await a.mount();
+    for (const path of ["file", "tmp/huge"]) await files.put(path, "1");
+    await a.unmounted.makeDirectories("unknown");
+    const { status } = a.disk;
+    a.disk.status = (path) => {
+      const found = status.call(a.disk, path);
+      return path === "tmp/huge" ? { ...found!, size: LIMITS.mountFileBytesMax + 1 } : found;
+    };
+    for (const move of ["rename", "link"] as const) {
+      await rejects(files[move]("file", "unknown/file"), { reason: "changed underneath" });
+      await rejects(files[move]("tmp/huge", "huge"), { reason: "file too large" });
+    }
+    await a.stop();
+    await b.mount();
+    deepStrictEqual(b.disk.describe().map((line) => line.split(" ")[0]), ["file"]);
+  }));

@@ -190,3 +190,86 @@ Deno.test("a standby stops when the patterns change, and a corrupt manifest is a
     await a.unmounted.put(".walraft/manifest-1.json", "{");
     await rejects(a.mount(), /manifest-1.json is corrupt; delete it/);
   }));
+
+Deno.test("a standby's replicated files cannot be opened for writing, or linked", () =>
+  withMachines(async (a, b) => {
+    const owner = await a.mount();
+    await owner.put("file", "1");
+    await owner.guard.sync();
+    await b.prepare();
+    const files = new GuardedFiles(b.disk, b.directory.standbyGuard);
+    await files.put("own.log", "1");
+    files.guard.access(files.file("file"), false);
+    const uses = [
+      () => Promise.try(() => files.guard.access(files.file("file"), true)),
+      () => files.link("file", "other.log"),
+      () => files.link("own.log", "other"),
+    ];
+    for (const use of uses) await rejects(use, { reason: "standby" });
+  }));
+
+Deno.test("a standby gets a change that has too many paths to list", () =>
+  withMachines(async (a, b, { client }) => {
+    const files = await a.mount();
+    await files.guard.sync();
+    await b.prepare();
+    await Promise.all(Array.from({ length: 70 }, (_, i) => files.create(`${i}`.padEnd(4_000, "x"))));
+    await files.guard.sync();
+    const { rows } = await client.database("files").query("SELECT 1 FROM changes WHERE paths IS NULL");
+    strictEqual(rows.length, 1);
+    await b.follow();
+    deepStrictEqual(b.disk.describe(), a.disk.describe());
+  }));
+
+Deno.test("an edit underneath a standby is set aside when the owner deletes, links or touches that file", () =>
+  withMachines(async (a, b) => {
+    const files = await a.mount();
+    const changes = {
+      deleted: () => files.remove("deleted"),
+      linked: () => files.link("linked", "link"),
+      touched: () => files.change("touched", { modifiedNs: 5n }),
+    };
+    for (const path of Object.keys(changes)) await files.put(path, "old");
+    await files.guard.sync();
+    await b.prepare();
+    for (const [path, change] of Object.entries(changes)) {
+      await b.unmounted.put(path, "edited");
+      await change();
+      await files.guard.sync();
+      await b.follow();
+      deepStrictEqual([b.kept[path], b.disk.describe()], ["edited", a.disk.describe()], path);
+    }
+  }));
+
+Deno.test("a crash's leftover differs from the cluster's file if it only fills a hole", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    const contents = { hole: "", short: "1" };
+    for (const [path, content] of Object.entries(contents)) {
+      await files.put(path, content);
+      await files.guard.sync();
+      await files.truncate(path, 100);
+    }
+    await files.guard.sync();
+    const acknowledged = a.disk.describe();
+    for (const path of Object.keys(contents)) await files.write(path, 50, Uint8Array.of(1));
+    await a.crash();
+    await a.mount();
+    deepStrictEqual([a.disk.describe(), Object.keys(a.kept).sort()], [acknowledged, ["hole", "short"]]);
+  }));
+
+Deno.test("a stop is recorded as clean only after the cluster and the disk have every change", () =>
+  withMachines(async (a) => {
+    const isInUse = () => a.disk.paths.some((path) => path.startsWith(".walraft/in-use."));
+    await (await a.mount()).put("file", "1");
+    const inFlight = a.directory.flush();
+    await a.directory.close();
+    await inFlight;
+    await a.crash();
+    strictEqual(isInUse(), true);
+
+    await (await a.mount()).put("file", "2");
+    a.disk.syncAll = () => Promise.reject(new Error("The disk failed"));
+    await rejects(a.stop(), /The disk failed/);
+    strictEqual(isInUse(), true);
+  }));

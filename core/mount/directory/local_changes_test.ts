@@ -240,3 +240,12 @@ Deno.test("a named database can become an ordinary file, and an upload respects 
     await b.mount();
     strictEqual(b.disk.text("app.db"), "backup");
   }));
+
+Deno.test("a manifest does not permit deleting files once the mount names another database", () =>
+  withMachines(async (a, b, { client }) => {
+    await run(a, fill);
+    await client.database("files").branch("other");
+    a.record = b.record = { ...FILES_RECORD, database: "other" };
+    await run(b, (files) => files.remove("key"));
+    await rejects(a.mount(), /\(added: key\)/);
+  }));

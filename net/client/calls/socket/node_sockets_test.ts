@@ -174,6 +174,7 @@ Deno.test("a pool with a rule that the socket would evade keeps HTTP", async () 
   const pathWith = async (options: object, factory = function defaultFactory() {}) => {
     using s = open();
     Object.assign(s.agent, { [Symbol("options")]: options, [Symbol("factory")]: factory });
+    Object.assign(s.agent, { [Symbol("queue")]: null, [Symbol("closed")]: false, [Symbol("self")]: s.agent });
     return await s.call(5);
   };
   const strict = {

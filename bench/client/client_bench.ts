@@ -66,7 +66,6 @@ const { values: options } = parseArgs({
 });
 await using stack = new AsyncDisposableStack();
 const authority = stack.use(await TestAuthority.create());
-Deno.env.set("NODE_EXTRA_CA_CERTS", authority.file);
 
 function driversFor({ workload, calls }: Load): Driver[] {
   return DRIVERS.filter((driver) => new RegExp(options.only).test(`${workload}/${calls}/${driver}`));
@@ -141,14 +140,15 @@ async function startWalraft(name: System["name"], project: string): Promise<Syst
 
 async function startSystems(): Promise<System[]> {
   const project = installProject(`${import.meta.dirname}/../..`);
+  const before = options.before === undefined ? undefined : installProject(options.before);
+  // This replaces any authority that the machine needs for downloads, so they come first.
+  Deno.env.set("NODE_EXTRA_CA_CERTS", authority.file);
   const systems = await startWalraft("walraft", project);
   if (LOADS.flatMap(driversFor).includes("tls")) {
     const nodes = await startNodes(project, crypto.randomUUID());
     systems.push({ name: "walraft", driver: "tls", measure: await startApplication(project, nodes) });
   }
-  if (options.before !== undefined) {
-    systems.push(...await startWalraft("walraft before", installProject(options.before)));
-  }
+  if (before !== undefined) systems.push(...await startWalraft("walraft before", before));
   if (options.postgres !== undefined) {
     const servers = stack.use(await ServerProcesses.open("postgres"));
     const url = await startPostgres(servers, options.postgres);

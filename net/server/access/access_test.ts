@@ -224,6 +224,7 @@ const CALLS: {
   nodeId: ["nothing", (node) => node.nodeId],
   clusterId: ["nothing", (node) => node.clusterId],
   query: ["read", (node) => count(node)],
+  confirmReads: ["nothing", (node) => node.confirmReads(1_000)],
   write: ["write", (node) => write(node, "DELETE FROM t")],
   writeOutcome: [
     "write",

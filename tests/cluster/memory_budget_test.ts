@@ -73,12 +73,13 @@ Deno.test(
     const vector = (id: string): string => `vector32('[' || ${id} || '${",0".repeat(479)}]')`;
     await execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, e F32_BLOB(480))");
     await execute(`INSERT INTO doc SELECT i, ${vector("i")} FROM (${rows(20_000)})`);
-    const { executorCount, statementBytes } = divideMemory(MEMORY_BYTES_MIN, 2);
-    // A slow search can start another executor, so each one's growth counts from when it is first seen.
+    const { executorCount, executorBytes, statementBytes } = divideMemory(MEMORY_BYTES_MIN, 2);
+    // A slow search can start another executor, so each one's growth counts from when it is first seen. It may
+    // still be starting then, and the budget has a separate share for that memory.
     const firstBytes = new Map<number, number>();
     const growthOf = (processId: number): number => {
       const { anonymous } = processMemory(processId);
-      if (!firstBytes.has(processId)) firstBytes.set(processId, anonymous);
+      if (!firstBytes.has(processId)) firstBytes.set(processId, Math.max(anonymous, executorBytes));
       return anonymous - firstBytes.get(processId)!;
     };
     const search = async (index: number): Promise<void> => {

@@ -7,7 +7,7 @@ import { listed } from "./errors.ts";
 import type { Path } from "./stored_format.ts";
 import { uploadChanges, uploadFirstCopy } from "./upload.ts";
 import { planUpload } from "./upload_plan.ts";
-import type { WorkingCopy } from "./working_copy.ts";
+import type { LocalChanges, WorkingCopy } from "./working_copy.ts";
 
 /** Describes a comparison's edits, as in "changed: a, b; deleted: c". */
 export function describeEdits(copy: WorkingCopy, { edits, changes }: Comparison): string {
@@ -69,6 +69,7 @@ export async function uploadLocalChanges(
   // A manifest that is saved before the upload has finished would forget the local deletions.
   manifest.abandon();
   await state.follower.apply(plan, "keep");
+  rescanLinks(copy, plan.changes);
   // No mount uses a new named database before the options change, and its old file must last until it is imported.
   // Otherwise, the files come first, because imported rows may refer to them.
   const addsNamed = record.named.some(({ path }) => head.record.named.every((old) => old.path !== path));
@@ -79,4 +80,15 @@ export async function uploadLocalChanges(
   return summary === ""
     ? "There were no local changes"
     : `Uploaded the local changes to ${record.database} (${summary})`;
+}
+
+/** A download also changes any new hard link to its file, which must not look like a write during the upload. */
+function rescanLinks(copy: WorkingCopy, changes: LocalChanges): void {
+  const byIdentity = new Map(copy.entries().map((entry) => [entry.identity, entry]));
+  for (const [path, scanned] of changes) {
+    const entry = scanned && byIdentity.get(scanned.identity);
+    if (entry === undefined) continue;
+    const status = copy.disk.status(path);
+    if (entry.resembles(status)) changes.set(path, status);
+  }
 }

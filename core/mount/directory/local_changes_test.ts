@@ -159,6 +159,17 @@ Deno.test("random local changes are either uploaded whole or set aside, while an
   }
 });
 
+Deno.test("an upload accepts a new hard link to a file that it updates from the cluster", () =>
+  withMachines(async (a, b) => {
+    await run(a, fill);
+    await run(b, (files) => files.write("key", 0, Uint8Array.of(65)));
+    await a.unmounted.change("config", { modifiedNs: 8n });
+    for (const path of ["key", "config"]) await a.unmounted.link(path, `${path}-link`);
+    await a.upload();
+    await b.mount();
+    deepStrictEqual(["key-link", "config-link"].map((path) => b.disk.text(path)), ["Aey", "config"]);
+  }));
+
 Deno.test("the half-downloaded files of an interrupted set-aside are never uploaded", () =>
   withMachines(async (a) => {
     await run(a, fill);

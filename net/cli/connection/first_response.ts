@@ -33,7 +33,10 @@ export function untilFirstResponse(
   return async (url, init) => {
     if (hasResponded) return await fetch(url, init);
     startMs ??= performance.now();
-    const timer = setTimeout(print, Math.max(0, startMs + UNRESPONSIVE_MS_MAX - performance.now()));
+    const leftMs = startMs + UNRESPONSIVE_MS_MAX - performance.now();
+    // A refused connection can fail before even a timer without a delay fires.
+    if (leftMs <= 0) print();
+    const timer = setTimeout(print, Math.max(0, leftMs));
     try {
       const response = await fetch(url, init);
       hasResponded = true;

@@ -53,3 +53,17 @@ Deno.test("a command reports after a second which node it is waiting for", async
   await assert.rejects(client.cluster());
   assert.equal(output.err, `No response yet from ${url}; retrying for up to 1.5 s\n`);
 });
+
+Deno.test("a service reports that it is waiting, even if each connection is refused immediately", async () => {
+  const output = { err: "", stderr: (text: string) => void (output.err += text) };
+  const refuse = () => Promise.reject(new TypeError("Connection refused"));
+  const options = { timeoutMs: 5_000, waitsForStart: true };
+  const wrapped = untilFirstResponse(refuse, () => ["http://node"], options, output);
+  const attempt = () => assert.rejects(wrapped("http://node/v1/cluster", {} as never), /Connection refused/);
+  await attempt();
+  assert.equal(output.err, "");
+  await delay(1_010);
+  await attempt();
+  await attempt();
+  assert.equal(output.err, "No response yet from http://node; retrying for up to 5 s\n");
+});

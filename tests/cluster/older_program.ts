@@ -17,6 +17,7 @@ export const RELEASE_0_6 = "0ddb930bae6fd74d501da3c707357712f7a50650";
 export const RELEASE_0_7 = "d5194cd931c7da02efe749b899956cd2d11c86eb";
 export const RELEASE_0_8 = "8d774bb4ebb5498998332575b2bf606007645551";
 export const RELEASE_0_9 = "1fcd25d649b622805c3664af38dbbe87016fa1dd";
+export const RELEASE_0_10 = "252f1d961f4b85c13a61e3f5f321022bf325ab61";
 
 /** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
@@ -30,6 +31,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_7,
   RELEASE_0_8,
   RELEASE_0_9,
+  RELEASE_0_10,
 ];
 
 /** The releases that have no procedures, write options, branches or archive. */

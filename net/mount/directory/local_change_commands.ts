@@ -73,6 +73,7 @@ function withDirectory(
 ): Promise<string> {
   return explained(`${action} ${given.directory}`, async () => {
     const directory = claimUnmounted(given.directory);
+    using _lock = directory.descriptor;
     using disk = new LocalDisk(directory);
     requireSameUser(disk);
     const record = recordOf(given) ?? lastRecordOf(disk);

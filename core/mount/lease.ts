@@ -34,6 +34,9 @@ export interface StandbyOptions {
   readonly signal: Pick<CancelSignal, "aborted">;
 }
 
+/** The owner could not renew its lease in time. */
+export class LeaseExpired extends Error {}
+
 /** Whether the same call may succeed after a short wait. */
 export function isTransient(error: unknown): error is NodeError {
   return error instanceof NodeError && error.retry !== "never" && error.code !== "disk_full";
@@ -117,7 +120,7 @@ export class Lease {
     if (this.ports.clock.nowMs() < this.#deadlineMs) return true;
     const cause = this.#renewalFailure ?? "this process or its machine was paused";
     this.end(
-      new Error(
+      new LeaseExpired(
         `The lease was not renewed for ${this.#usableMs / 1_000} s, so a standby may take over (${cause}); ` +
           "check the network and the cluster, and start the mount again",
       ),

@@ -188,6 +188,7 @@ export class RemoteDatabase {
         new Error(
           `The outcome of a commit to ${this.name} is unknown, so the mount stops; ` +
             `after a restart, check whether the transaction took effect. Cause: ${messageOf(error)}`,
+          { cause: error },
         ),
       );
     }

@@ -1,4 +1,5 @@
 import { NodeError } from "../../core/base/errors.ts";
+import type { Milliseconds } from "../../core/base/ids.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { acquireLease, type Lease, type StandbyOptions } from "../../core/mount/lease.ts";
 import type { MountRequest } from "../../core/service/mounts.ts";
@@ -28,6 +29,7 @@ export async function waitForLease(
 ): Promise<Lease | undefined> {
   const clock = new SystemClock();
   const key = crypto.randomUUID();
+  const holder = (): string => holderName(plan.directory.path);
   const request = (): MountRequest => {
     const { isNew, ...own }: FilesRequest = files() ?? { isNew: true };
     const databases = plan.files.map((file) => ({
@@ -35,11 +37,17 @@ export async function waitForLease(
       mayCreate: isNew && !plan.existed(file),
     }));
     if (own.directory !== undefined) databases.push({ name: own.directory.database, mayCreate: isNew });
-    return { key, holder: holderName(plan.directory.path), databases, ...own };
+    return { key, holder: holder(), databases, ...own };
+  };
+  // A command cannot wait as a standby, but a lease that its own directory has left behind expires soon.
+  let ownUntilMs: Milliseconds | undefined;
+  const onRetry = (reason: NodeError): void | Promise<void> => {
+    const isOwn = files()?.changesRecord && ownerIn(reason.message) === holder();
+    if (!isOwn || bootTimeMs() >= (ownUntilMs ??= bootTimeMs() + timeoutMs)) return onWait(reason);
   };
   try {
     const ports = { cluster, clock: { nowMs: bootTimeMs, after: clock.after.bind(clock) } };
-    return await acquireLease(ports, { request, onWait, timeoutMs, signal });
+    return await acquireLease(ports, { request, onWait: onRetry, timeoutMs, signal });
   } catch (cause) {
     if (!(cause instanceof NodeError) || cause.code !== "database_not_found") throw cause;
     const lost = `${cause.message}. It existed before, so check --url, or restore it.`;
@@ -57,6 +65,11 @@ export async function waitForLease(
       },
     );
   }
+}
+
+/** Returns the owner's name in the message of a `database_mounted` error, which no release sends as a detail. */
+export function ownerIn(message: string): string {
+  return /^(?:Cannot write to \S+: )?(.*) has mounted /.exec(message)?.[1] ?? message;
 }
 
 function holderName(directory: string): string {

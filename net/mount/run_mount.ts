@@ -6,11 +6,12 @@ import { MountedFiles } from "./directory/mounted_files.ts";
 import type { Replica } from "./files/replicated_inode.ts";
 import { attach, detachStopped } from "./fuse/mount_point.ts";
 import { claimDirectory } from "./mount_directory.ts";
-import { waitForLease } from "./mount_lease.ts";
+import { ownerIn, waitForLease } from "./mount_lease.ts";
 import { type MountContext, type MountOptions, recordOf } from "./mount_options.ts";
 import { MountPlan } from "./mount_plan.ts";
 import { openReplica } from "./open_replica.ts";
 import { serveMount } from "./serve_mount.ts";
+import { retryStart } from "./slow_cluster.ts";
 import { bootTimeMs } from "./system/libc.ts";
 import { catchUserSignal } from "./system/signals.ts";
 import { UnreplicatedDatabases } from "./unreplicated_databases.ts";
@@ -32,8 +33,12 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
   detachStopped(directory.path);
   const collecting = setInterval(bufferCollector("results"), COLLECT_EVERY_MS);
   try {
-    await using mount = new Mount(new MountPlan(directory, options, context), options, context);
-    return await mount.run();
+    let plan: MountPlan | undefined;
+    return await retryStart(context, async (watched, onServe) => {
+      plan = new MountPlan(plan?.directory ?? directory, options, watched);
+      await using mount = new Mount(plan, options, watched, onServe);
+      return await mount.run();
+    });
   } finally {
     clearInterval(collecting);
   }
@@ -43,11 +48,14 @@ class Mount implements AsyncDisposable {
   readonly #plan: MountPlan;
   readonly #options: MountOptions;
   readonly #context: MountContext;
+  readonly #onServe: () => void;
   readonly #unreplicated: UnreplicatedDatabases | undefined;
   #files: MountedFiles | undefined;
-  #wasStandby: boolean | undefined;
+  /** The kind of wait that was last logged, including the owner that a standby waits for. */
+  #loggedWait: string | undefined;
 
-  constructor(plan: MountPlan, options: MountOptions, context: MountContext) {
+  constructor(plan: MountPlan, options: MountOptions, context: MountContext, onServe: () => void) {
+    this.#onServe = onServe;
     this.#plan = plan;
     this.#options = options;
     this.#context = context;
@@ -108,8 +116,9 @@ class Mount implements AsyncDisposable {
       await this.#openFiles();
       await this.#files?.follow(this.#plan);
     }
-    if (isStandby === this.#wasStandby) return;
-    this.#wasStandby = isStandby;
+    const wait = isStandby ? ownerIn(message) : "";
+    if (wait === this.#loggedWait) return;
+    this.#loggedWait = wait;
     this.#context.report(`Waiting ${isStandby ? "as a standby" : "for the cluster"}: ${message}`);
   }
 
@@ -127,6 +136,8 @@ class Mount implements AsyncDisposable {
     if (files === undefined) await openReplicas();
     else for (const { database } of replicas) database.remote.barrier = () => files.replica.flush();
     if (this.#context.signal.aborted) return 0;
+    lease.check();
+    this.#onServe();
 
     const onWrite = unreplicated?.noteWrite.bind(unreplicated) ?? ((): void => {});
     const code = await serveMount(

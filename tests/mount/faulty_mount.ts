@@ -3,6 +3,7 @@
  * FAULT_FILE names.
  */
 import { NodeError } from "../../core/base/errors.ts";
+import { LeaseExpired } from "../../core/mount/lease.ts";
 import type { Mounts } from "../../core/service/mounts.ts";
 import { parseCommandLine } from "../../net/cli/arguments.ts";
 import type { ConnectionOptions } from "../../net/cli/connection/client_command.ts";
@@ -11,7 +12,7 @@ import type { MountOptions } from "../../net/mount/mount_options.ts";
 import { runMount } from "../../net/mount/run_mount.ts";
 
 /** `reject` and `fail reads` last until they are replaced. `hold` delays a commit's response until then. */
-export type Fault = "" | "reject" | "lose request" | "lose response" | "hold" | "fail reads";
+export type Fault = "" | "reject" | "lose request" | "lose response" | "hold" | "fail reads" | "expire";
 
 const path = Deno.env.get("FAULT_FILE")!;
 const fault = () => Deno.readTextFileSync(path) as Fault;
@@ -30,6 +31,11 @@ const cluster: Mounts = {
     if (!current.startsWith("lose")) return version;
     Deno.writeTextFileSync(path, "");
     throw new NodeError("commit_unknown", "injected loss");
+  },
+  fenceMount(owner, database, timeoutMs) {
+    if (fault() !== "expire") return real.fenceMount(owner, database, timeoutMs);
+    Deno.writeTextFileSync(path, "");
+    return Promise.reject(new LeaseExpired("injected expiry"));
   },
   readMount: (request, timeoutMs) =>
     fault() === "fail reads"

@@ -61,6 +61,25 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     strictEqual(await sqlite(standby.file, "SELECT x FROM t"), "7");
     strictEqual(await script(standby.directory, "cat *.stray"), "journal\nwal");
   },
+  async "a standby starts again if it loses its lease during the takeover"(cluster) {
+    await using owner = await MountProcess.start(cluster, "slow", { env });
+    const settings = { directory: "slow-b", isFaulty: true, args: ["--token", ADMIN] };
+    await using standby = await startStandby(cluster, "slow", settings);
+    standby.fault = "expire";
+    await owner.stop();
+    await standby.logged(/Starting again.*injected expiry.*Mounted/s);
+  },
+  async "a standby names each owner that it waits for"(cluster) {
+    await using owner = await MountProcess.start(cluster, "named", { env });
+    await using b = await startStandby(cluster, "named", { directory: "named-b" });
+    await using c = await startStandby(cluster, "named", { directory: "named-c" });
+    await owner.stop();
+    const named = /standby: \S+named has mounted.*standby: \S+named-[bc] has mounted/s;
+    await eventually(
+      "the remaining standby names the new owner",
+      () => Promise.resolve(named.test(b.log) || named.test(c.log)),
+    );
+  },
   async "a standby serves the directory that its path names at the takeover"(cluster) {
     await script(cluster.directory, "mkdir one two three; for d in one two three; do echo $d >$d/key; done");
     await script(cluster.directory, "ln -s one current");

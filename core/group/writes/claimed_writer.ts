@@ -30,6 +30,7 @@ export class ClaimedWriter implements PageWriter, WriteLockHolder {
   /** The log index of the latest commit, and page 1 as of that commit. */
   #index: LogIndex = 0;
   #first: Uint8Array | undefined;
+  #hasBegun = false;
   #isCommitting = false;
   #hasCommitted = false;
   /** When `#isCommitting` last changed. */
@@ -80,6 +81,7 @@ export class ClaimedWriter implements PageWriter, WriteLockHolder {
         view.close();
       }
       if (this.#end !== undefined) throw this.#end;
+      this.#hasBegun = true;
       this.#pending.resolve(this);
     } catch (error) {
       this.#finish(notClaimed());
@@ -175,7 +177,8 @@ export class ClaimedWriter implements PageWriter, WriteLockHolder {
 
   /** Ends a claim that its client has not renewed in time. */
   expire(nowMs: Milliseconds): void {
-    if (nowMs >= this.#untilMs && !this.#isCommitting) this.#finish(notClaimed());
+    if (nowMs < this.#untilMs || this.#isCommitting) return;
+    this.#finish(this.#hasBegun ? notClaimed() : notBegun(this.#writer.database.name));
   }
 
   active(): ActiveStatement[] {
@@ -197,6 +200,10 @@ export class ClaimedWriter implements PageWriter, WriteLockHolder {
         `or for ${seconds} s if it stops responding; nothing was logged`,
     );
   }
+}
+
+function notBegun(name: string): NodeError {
+  return new NodeError("timeout", `Timed out while taking the write lock of ${name}; try again`);
 }
 
 function notClaimed(): NodeError {

@@ -84,3 +84,12 @@ Deno.test("ClaimedWriter ends the mount after a commit with an unknown outcome",
   void bench.write("a");
   equal(bench.sent.length, 1);
 });
+
+Deno.test("ClaimedWriter reports a retryable timeout if the claim expires before it begins", async () => {
+  const bench = new WriterFixture();
+  const waiting = wait(bench);
+  bench.nowMs = HOLD_MS;
+  bench.writer.expire(bench.nowMs);
+  bench.commit();
+  await rejects(waiting, { code: "timeout", retry: "safe" });
+});

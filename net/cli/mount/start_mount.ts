@@ -7,6 +7,7 @@ import { visibleLines } from "../../common/table_format.ts";
 import { connectMounts } from "../../mount/connection/mount_connection.ts";
 import { RenewedToken } from "../../mount/connection/renewed_token.ts";
 import type { MountContext, MountOptions } from "../../mount/mount_options.ts";
+import { retryCommand } from "../../mount/slow_cluster.ts";
 import { type ClientContext, type ConnectionOptions, openClient } from "../connection/client_command.ts";
 import type { Output } from "../terminal/output.ts";
 
@@ -60,8 +61,9 @@ export async function withMountContext<T>(
     { waitsForStart: command === "mount" },
   );
   const cluster = connectMounts({ ...options, urls: client.nodes.urls, token: renewed ?? options.token });
+  const context: MountContext = { cluster, queries: queriesOf(client, signal), report, signal };
   try {
-    return await work({ cluster, queries: queriesOf(client, signal), report, signal });
+    return await (command === "files" ? retryCommand(context, () => work(context)) : work(context));
   } finally {
     cluster.close();
   }

@@ -144,3 +144,22 @@ Deno.test("an untrusted certificate, an older node, another program and an inval
   await rejects(mounts.servedBy(), { retry: "never", message: /check the URL/ });
   throws(() => connectMounts({ urls: [node.url], token: "two\nlines" }), { code: "unauthorized" });
 });
+
+Deno.test("a slow leader's errors are timeouts, whichever release the node or the mount runs", async () => {
+  for (const code of ["not_found", "statement_timeout", "engine_failed"] as const) {
+    const error = new NodeError(code, "too slow");
+    await using node = serve("a", { acquireMount: () => Promise.reject(error) });
+    using mounts = connect([node.url]);
+    const { send } = node.proxy;
+    const sentCodes: string[] = [];
+    node.proxy.send = async (url, init) => {
+      const response = await send(url, init);
+      if (!url.endsWith("/acquire")) return response;
+      sentCodes.push((await response.json()).error.code);
+      // Releases 0.9 and 0.10 pass the leader's error on.
+      return Response.json({ error: { code, message: error.message, retry: "never" } }, { status: 400 });
+    };
+    await rejects(mounts.servedBy(), { code: "timeout", message: /too slow/ });
+    deepStrictEqual(sentCodes, ["timeout"]);
+  }
+});

@@ -1,4 +1,5 @@
 import { ERROR_CODES, type ErrorCode, NodeError } from "../../../core/base/errors.ts";
+import { asTimeoutIfSlow, Unreachable } from "../../../core/base/failures/slow_leader.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { ErrorBody } from "../../common/error_body.ts";
@@ -120,7 +121,7 @@ export class RemoteNode {
         `${message}; pass its CA with --tls-ca, and use a name in its certificate`,
       );
     }
-    return new NodeError(method === "commit" ? "commit_unknown" : "timeout", message);
+    return new Unreachable(method === "commit" ? "commit_unknown" : "timeout", message);
   }
 
   #errorIn(method: MountMethod, { status, body }: LinkResponse): NodeError {
@@ -137,14 +138,15 @@ export class RemoteNode {
       );
     }
     const { code, message, retry, may_have_committed: _, ...details } = error;
-    if (code === "not_found") {
+    // Early releases send only the message.
+    if (details.unrecognized === "route" || code === "not_found" && message.startsWith("There is no /")) {
       const feature = DIRECTORY_METHODS.some((each) => each === method) ? "--files" : "mounts";
       return new NodeError(
         code,
         `${origin} runs an older version of walraft, which has no ${feature}; upgrade all nodes`,
       );
     }
-    if (Object.hasOwn(ERROR_CODES, code)) return new NodeError(code, message, details);
+    if (Object.hasOwn(ERROR_CODES, code)) return asTimeoutIfSlow(new NodeError(code, message, details));
     return new NodeError(retry === "never" ? "bad_request" : "commit_unknown", message);
   }
 }

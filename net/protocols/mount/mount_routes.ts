@@ -1,4 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
+import { asTimeoutIfSlow } from "../../../core/base/failures/slow_leader.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { MountRecord, MountRequest } from "../../../core/service/mounts.ts";
@@ -124,7 +125,7 @@ export class MountRoutes implements HttpExtension {
       response = { status: 200, headers: [`content-type: ${MOUNT_TYPE}`], body };
     } catch (error) {
       if (!(error instanceof NodeError) || error.code === "internal") throw error;
-      response = errorResponse(error, "json");
+      response = errorResponse(asTimeoutIfSlow(error), "json");
     }
     const identity = [
       `${CLUSTER_HEADER}: ${node.clusterId}`,

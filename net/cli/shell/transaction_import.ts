@@ -44,14 +44,14 @@ export function importInside(
       ),
   });
   const transaction: ImportDatabase["transaction"] = async (work) => {
-    await run({ sql: "SAVEPOINT import" });
+    await run({ sql: "SAVEPOINT _walraft_import" });
     try {
       return await work(tx);
     } catch (error) {
-      if (server.state !== "ended") await run({ sql: "ROLLBACK TO import" });
+      if (server.state !== "ended") await run({ sql: "ROLLBACK TO _walraft_import" });
       throw error;
     } finally {
-      if (server.state !== "ended") await run({ sql: "RELEASE import" });
+      if (server.state !== "ended") await run({ sql: "RELEASE _walraft_import" });
     }
   };
   const uncommitted = { index: 0, timeMs: 0, ageMs: 0, level: "linearizable", replayed: false } as const;

@@ -1,5 +1,5 @@
 /** `walraft/drizzle`: a Drizzle driver that sends its queries through the client. */
-import type { entityKind } from "drizzle-orm";
+import { type entityKind, sql } from "drizzle-orm";
 import type { BatchItem, BatchResponse } from "drizzle-orm/batch";
 import * as core from "drizzle-orm/sqlite-core";
 import { SQLiteProxyTransaction } from "drizzle-orm/sqlite-proxy";
@@ -7,7 +7,7 @@ import type { Database } from "../database.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import type { CallOptions } from "../values/row_types.ts";
 import { knownOptions } from "../values/option_checks.ts";
-import { invalidArgument } from "../walraft_error.ts";
+import { amended, invalidArgument } from "../walraft_error.ts";
 import { setupV0, setupV1 } from "./drizzle_sessions.ts";
 import {
   type AnySchema,
@@ -21,6 +21,7 @@ import {
   type Setup,
 } from "./drizzle_version.ts";
 import { emptyIfMissing } from "./missing_database.ts";
+import { type Level, NestedTransactions } from "./nested_transactions.ts";
 import { requireDatabase } from "./require_database.ts";
 
 type Schema = AnySchema;
@@ -39,6 +40,9 @@ interface BaseClass {
   readonly [entityKind]: string;
   new <S extends Schema>(kind: "async", dialect: unknown, session: unknown, schema: unknown): BaseDatabase<S>;
 }
+
+/** A savepoint takes the write lock. */
+const TAKE_LOCK = ["SAVEPOINT _walraft_lock", "RELEASE _walraft_lock"];
 
 /** An unsupported version may have neither class. The import must still succeed, so that `drizzle` can report that. */
 const Base: BaseClass = Reflect.get(core, "SQLiteAsyncDatabase") ?? exportOf(core, "BaseSQLiteDatabase") ??
@@ -78,14 +82,10 @@ export class WalraftDatabase<S extends Schema = NoSchema> extends Base<S> {
     config: TransactionConfig = {},
   ): Promise<T> {
     const { rerun, behavior, ...options } = checked(config);
-    const { dialect, schema, newSession } = this.#setup;
-    const workOn = (tx: Transaction): Promise<T> =>
-      work(Reflect.construct(SQLiteProxyTransaction, ["async", dialect, newSession(tx), schema]));
     if (rerun) {
       return await this.$client.transaction(async (tx) => {
-        // A savepoint takes the write lock.
-        if (behavior !== undefined && behavior !== "deferred") await tx.run("SAVEPOINT write_lock");
-        return await workOn(tx);
+        if (behavior !== undefined && behavior !== "deferred") await tx.batch(TAKE_LOCK);
+        return await runCallback(this.#setup, tx, work);
       }, options);
     }
     const tx = await this.$client.begin({
@@ -93,13 +93,30 @@ export class WalraftDatabase<S extends Schema = NoSchema> extends Base<S> {
       mode: behavior === "deferred" ? behavior : "immediate",
     });
     try {
-      const value = await workOn(tx);
+      const value = await runCallback(this.#setup, tx, work);
       await tx.commit();
       return value;
-    } finally {
-      await tx.rollback();
+    } catch (cause) {
+      await tx.rollback().catch((error) => Promise.reject(amended(error, { cause })));
+      throw cause;
     }
   }
+}
+
+/** Drizzle's own nested transactions share a savepoint name with their siblings, so this function replaces them. */
+function runCallback<S extends Schema, T>(
+  { dialect, schema, newSession }: Setup,
+  tx: Transaction,
+  work: (tx: WalraftTransaction<S>) => Promise<T>,
+): Promise<T> {
+  const nested = new NestedTransactions(tx, (target, text) => newSession(target).run(sql.raw(text)));
+  const handleOf = (level: Level): WalraftTransaction<S> => {
+    const args = ["async", dialect, newSession(nested.targetOf(level)), schema, level.path.length - 1];
+    const transaction = (inner: typeof work): Promise<T> =>
+      nested.nest(level, (child) => inner(handleOf(child)));
+    return Object.assign(Reflect.construct(SQLiteProxyTransaction, args), { transaction });
+  };
+  return nested.run((root) => work(handleOf(root)));
 }
 
 /** @throws WalraftError invalid_argument */

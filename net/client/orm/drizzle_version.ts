@@ -43,7 +43,9 @@ export type BaseTransaction<S extends AnySchema> = IsV1 extends true ? Transacti
 export interface Setup {
   readonly dialect: unknown;
   readonly schema: unknown;
-  newSession(target: Target): { batch(queries: never): Promise<unknown> };
+  newSession(
+    target: Target,
+  ): { batch(queries: never): Promise<unknown>; run(query: orm.SQL): Promise<unknown> };
 }
 
 /** Returns an export that the other version lacks. Bundlers reject a direct reference to a missing export. */

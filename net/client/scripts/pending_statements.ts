@@ -137,11 +137,11 @@ export class PendingStatements<Statement extends ScriptStatement> {
             "run the script with walraft shell",
         );
       }
-      this.addOwn(`ROLLBACK TO level${at}`);
+      this.addOwn(`ROLLBACK TO _walraft_level_${at}`);
       if (control.kind === "savepoint") return "followed";
     }
     const saved = marks.slice(depth).findIndex(({ request }) => request !== undefined);
-    if (saved >= 0) this.addOwn(`RELEASE level${depth + saved}`);
+    if (saved >= 0) this.addOwn(`RELEASE _walraft_level_${depth + saved}`);
     return "followed";
   }
 
@@ -178,7 +178,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
   /** Turns a mark into a savepoint. Returns false if it is too late. */
   #save(mark: Entry<Statement>, depth: number): boolean {
     if (mark.isTaken) return false;
-    mark.request ??= this.#requestOf({ sql: `SAVEPOINT level${depth}` });
+    mark.request ??= this.#requestOf({ sql: `SAVEPOINT _walraft_level_${depth}` });
     this.needsStream = true;
     return true;
   }

@@ -1,7 +1,9 @@
+import { parseControl } from "../../../core/sql_text/control.ts";
+import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import { meansEveryRow } from "../../../core/sql_text/every_row.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { warnOnce } from "../../common/warn_once.ts";
-import { isTransactionControl } from "../values/call_arguments.ts";
+import { isCertainlyRead, isTransactionControl } from "../values/call_arguments.ts";
 import { validOrIgnored } from "../values/option_checks.ts";
 import type { CallOptions, SqlStatement } from "../values/row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
@@ -14,6 +16,7 @@ export function checkedStatements(
 ): HranaStatement[] {
   const isGuarded = validOrIgnored("a transaction", "guard", guard, [true, false]);
   const isList = statements.length > 1;
+  if (isList) requireOwnSavepoints(statements);
   return statements.map((statement, i) => {
     const { sql } = statement;
     // This PRAGMA cannot turn foreign keys off inside a transaction.
@@ -43,6 +46,30 @@ export function checkedStatements(
     }
     return toHranaStatement(statement, isList ? `statements[${i}].params` : "params");
   });
+}
+
+/** A batch runs in a savepoint, which would end together with an earlier one. */
+function requireOwnSavepoints(statements: readonly SqlStatement[]): void {
+  const savepoints = new SavepointStack<void>();
+  for (const [i, { sql }] of statements.entries()) {
+    const control = parseControl(sql);
+    if (control?.kind !== "savepoint") continue;
+    const problem = savepoints.problemWith(control);
+    savepoints.note(control);
+    if (problem === undefined) continue;
+    throw new WalraftError({
+      code: "sql_error",
+      message: `${problem}; for a savepoint that was opened outside the batch, send this statement alone`,
+      retry: "never",
+      mayHaveCommitted: false,
+      details: { statement_index: i, sqlite_code: 1 },
+    });
+  }
+}
+
+/** Whether the statements certainly change nothing. A node runs `SELECT call(…)` as a procedure call. */
+export function onlyReads(statements: readonly HranaStatement[]): boolean {
+  return statements.every(({ sql }) => isCertainlyRead(sql) && !/\bSELECT\s+call\s*\(/i.test(sql));
 }
 
 /** Returns a statement's own limits. An unusable one only causes a warning, because 0.8.0 ignored both options. */

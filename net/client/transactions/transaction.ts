@@ -27,7 +27,7 @@ import { validOrIgnored } from "../values/option_checks.ts";
 import { type JobAdder, transactionJobs } from "../jobs/jobs.ts";
 import { type HranaResult, type HranaStatement, toStatementResult } from "./hrana_values.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
-import { checkedStatements, statementLimits } from "./statement_checks.ts";
+import { checkedStatements, onlyReads, statementLimits } from "./statement_checks.ts";
 import { moduleCalls, type PrintOptions, type UnknownModule } from "../module_calls.ts";
 import type { ModuleCalls } from "../procedures/procedure_types.ts";
 import type {
@@ -54,9 +54,17 @@ export type TransactionCallOptions = Omit<RunOptions, "asOf" | "dryRun" | "idemp
 /** The CLI runs transactions on its own stream, which has no settings and returns whole results. */
 type Stream = Pick<TransactionStream, "run"> & Partial<Pick<TransactionStream, "send">>;
 
-interface Settings extends ReportTarget, Partial<Pick<TransactionTarget, "guard" | "signal">> {
+interface Settings extends ReportTarget, Partial<Pick<TransactionTarget, "guard" | "signal" | "deadlineMs">> {
   readonly runner: { readonly runtime: Runtime };
   readonly defaults: ValueDefaults & ReportTarget["defaults"];
+}
+
+/** The key of a transaction's clock and deadline. It is internal. */
+export const TIMING: unique symbol = Symbol.for("walraft.timing");
+
+export interface Timing {
+  readonly runtime: Pick<Runtime, "nowMs" | "startTimer">;
+  readonly deadlineMs: number;
 }
 
 /** An open transaction. Its calls run in order and see its uncommitted changes. */
@@ -77,6 +85,10 @@ export class Transaction {
   ) {
     this.#settings = settings;
     this.#stream = stream;
+  }
+
+  get [TIMING](): Timing {
+    return { runtime: this.#settings.runner.runtime, deadlineMs: this.#settings.deadlineMs ?? Infinity };
   }
 
   /** Runs one read or write statement. If it fails, it has no effect and the transaction can continue. */
@@ -218,7 +230,7 @@ export class Transaction {
       const encoded = checkedStatements(statements, guard);
       const call = { trace, signal, deadlineMs };
       const results = await this.#inTurn(() =>
-        foreignKeys === "on"
+        foreignKeys === "on" || onlyReads(encoded)
           ? this.#stream.run(encoded, call)
           : this.#runWithoutForeignKeys(encoded, foreignKeys === "off", call)
       );

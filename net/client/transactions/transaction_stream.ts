@@ -9,6 +9,7 @@ import { LONGEST_MS } from "../calls/long_call.ts";
 import { FREE_HOPS } from "../fleet/router.ts";
 import type { HranaResult, HranaStatement } from "./hrana_values.ts";
 import { hasCommitted, type TransactionTarget } from "./commit_outcome.ts";
+import { onlyReads } from "./statement_checks.ts";
 import { amended, toWalraftError, WalraftError } from "../walraft_error.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 
@@ -34,6 +35,12 @@ const ROLLBACK_MS_MAX = 5_000;
 /** The statement timeout of a new stream. */
 const STATEMENT_MS_DEFAULT = 30_000;
 
+const SQLITE_ABORT_ROLLBACK = 516;
+
+const SAVEPOINT = { sql: "SAVEPOINT _walraft_batch" };
+const RELEASE = { sql: "RELEASE _walraft_batch" };
+const UNDO = { sql: "ROLLBACK TO _walraft_batch" };
+
 const ok = (step: number) => ({ type: "ok", step });
 
 /**
@@ -54,6 +61,8 @@ export class TransactionStream {
   /** What COMMIT would do: store the key, or nothing. Undefined without a key, or if an older node ignored it. */
   #commitKind: "keyed" | "empty" | undefined;
   #failure: WalraftError | undefined;
+  /** The latest error of a statement. If the node has rolled back the transaction, this error was the cause. */
+  #statementError: WalraftError | undefined;
   #isLost = false;
   /** Whether a statement has returned a nonzero row count, which the leader may not have confirmed yet. */
   #hasChanges = false;
@@ -107,14 +116,19 @@ export class TransactionStream {
     if (call.signal?.aborted) throw this.#failure ?? cancelledBy(call.signal);
     const isList = statements.length > 1;
     const first = this.#baton === undefined ? [{ sql: this.#options.begin }] : [];
-    const before = isList ? [...first, { sql: "SAVEPOINT batch" }] : first;
-    const all = isList ? [...before, ...statements, { sql: "RELEASE batch" }] : [...before, ...statements];
+    // A savepoint takes the write lock.
+    const hasSavepoint = isList && !onlyReads(statements);
+    const before = hasSavepoint ? [...first, SAVEPOINT] : first;
+    const all = hasSavepoint ? [...before, ...statements, RELEASE] : [...before, ...statements];
     // Run each step only if the previous step succeeded. Without this condition, a statement after a failed
     // BEGIN would autocommit.
     const steps: Json[] = all.map((stmt, i) => i === 0 ? { stmt } : { stmt, condition: ok(i - 1) });
-    if (isList) {
+    if (hasSavepoint) {
       const conds = [ok(before.length - 1), { type: "not", cond: ok(all.length - 1) }];
-      steps.push({ stmt: { sql: "ROLLBACK TO batch" }, condition: { type: "and", conds } });
+      steps.push({ stmt: UNDO, condition: { type: "and", conds } }, {
+        stmt: RELEASE,
+        condition: ok(all.length),
+      });
     }
     const { step_results: results, step_errors: errors } = await this.#send(batchOf(steps), false, call);
     this.#hasChanges ||= results.some((result) => result !== null && result.affected_row_count > 0);
@@ -122,13 +136,29 @@ export class TransactionStream {
     if (failed < 0) return results.slice(before.length, before.length + statements.length) as HranaResult[];
     const index = failed - before.length;
     const place = isList && index >= 0 && index < statements.length ? { statement_index: index } : {};
-    const error = toError({ ...errors[failed]?.error, ...place });
+    const error = this.#withCause(toError({ ...errors[failed]?.error, ...place }));
     if (first.length > 0 && this.#wasMoved(error) && hops < FREE_HOPS) {
       await this.#follow(error);
       return await this.run(statements, call, hops + 1);
     }
     const isLost = error.retry === "safe" || this.#wasMoved(error);
-    throw isLost || failed < first.length ? this.#end(error, isLost) : error;
+    if (isLost || failed < first.length) throw this.#end(error, isLost);
+    const undoError = errors[all.length] ?? errors[all.length + 1];
+    // After `sql_error`, the node has rolled back everything.
+    if (undoError && toError(undoError.error).code !== "sql_error") await this.#undo(error, call);
+    throw error;
+  }
+
+  /** Undoes a list whose own request could not, for example because its results were too large. */
+  async #undo(error: WalraftError, { trace }: StreamCall): Promise<void> {
+    const steps = [{ stmt: UNDO }, { stmt: RELEASE, condition: ok(0) }];
+    const { step_results: results } = await this.#send(batchOf(steps), false, { trace });
+    if (results[1] === null) this.#end(error, false);
+  }
+
+  #withCause(error: WalraftError): WalraftError {
+    if (error.details.sqlite_code !== SQLITE_ABORT_ROLLBACK) return this.#statementError = error;
+    return amended(error, { cause: this.#statementError });
   }
 
   /** Sends a request that runs no statement, and returns its result. Any failure ends the transaction. */
@@ -164,7 +194,7 @@ export class TransactionStream {
         trace,
       });
       if (failed === null || failed === undefined) return;
-      const error = toError(failed.error);
+      const error = this.#withCause(toError(failed.error));
       throw this.#end(error, error.retry === "safe" || this.#wasMoved(error));
     } catch (thrown) {
       const error = thrown as WalraftError;

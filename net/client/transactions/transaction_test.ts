@@ -208,3 +208,51 @@ Deno.test("transaction() runs its function again if it threw after a row count t
     await lost;
     assert.deepEqual(counts, [1, 0]);
   }));
+
+Deno.test("a failed tx.batch() leaves no savepoint, and cannot end one of the application", () =>
+  withCluster(1, async ({ db }) => {
+    const insert = (v: number) => `INSERT INTO t (v) VALUES (${v})`;
+    for (const name of ["batch", "_walraft_batch"]) {
+      await db.transaction(async (tx) => {
+        await tx.run(`SAVEPOINT ${name}`);
+        await tx.run(insert(1));
+        await assert.rejects(tx.batch([insert(2), insert(2)]), { code: "constraint_failed" });
+        await tx.run(`ROLLBACK TO ${name}`);
+        await assert.rejects(tx.batch([insert(3), `RELEASE ${name}`]), /opened outside/);
+        await tx.batch(["SAVEPOINT own", insert(4), "ROLLBACK TO own"]);
+      });
+    }
+    assert.deepEqual(await values(db), []);
+  }));
+
+Deno.test("tx.batch() is undone even if its results leave no space for the rollback", () =>
+  withCluster(1, async ({ db }) => {
+    const large = `INSERT INTO t (v) VALUES (NULL) RETURNING zeroblob(${LIMITS.resultBytesMax * 0.4})`;
+    await db.transaction((tx) => assert.rejects(tx.batch([large, large]), { code: "result_too_large" }));
+    assert.deepEqual(await values(db), []);
+  }));
+
+Deno.test("tx.batch() takes no write lock if it only reads", () =>
+  withCluster(1, async ({ db, cluster: { network: { clock } } }) => {
+    await db.transaction(async (tx) => {
+      const reads = ["SELECT 1", "WITH c AS (SELECT * FROM t) SELECT * FROM c"];
+      await tx.batch(reads);
+      await tx.batch(reads, { foreignKeys: "off" });
+      await assert.rejects(
+        tx.batch(["SELECT 1", "SELECT missing"]),
+        (error) => isWalraftError(error) && error.details.statement_index === 1,
+      );
+      const startMs = clock.nowMs();
+      await db.execute("INSERT INTO t (v) VALUES (1)");
+      assert.ok(clock.nowMs() - startMs < 1_000);
+    });
+  }));
+
+Deno.test("the errors of an aborted transaction have the cause of its rollback", () =>
+  withCluster(1, async ({ db }) => {
+    const work = db.transaction(async (tx) => {
+      await tx.run("INSERT OR ROLLBACK INTO t (v) VALUES (1), (1)").catch(() => {});
+      await tx.run("SELECT 1").catch(() => {});
+    });
+    await assert.rejects(work, (error: Error) => isWalraftError(error.cause, "constraint_failed"));
+  }));

@@ -20,7 +20,7 @@ import { createsTemporary, type TemporaryNames } from "../../../core/sql_text/te
 import type { SessionNode } from "./session.ts";
 
 const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;
-const SAVEPOINT = "transaction_in_script";
+const SAVEPOINT = "_walraft_script";
 
 /** A transaction whose commit is postponed. */
 interface Held {

@@ -5,7 +5,7 @@ import { recordedSession } from "../../../tests/support/recorded_session.ts";
 const [CREATE, DROP, WRITE] = ["CREATE TEMP TABLE t (a)", "DROP TABLE t", "DELETE FROM u"];
 const HELD = ["begin write", `run ${CREATE}`];
 const [SAVEPOINT, UNDO, RELEASE] = ["SAVEPOINT", "ROLLBACK TO", "RELEASE"].map((verb) =>
-  `run ${verb} transaction_in_script`
+  `run ${verb} _walraft_script`
 ) as [string, string, string];
 const FAILED = new NodeError("constraint_failed", "failed", { sqlite_code: 19 });
 const NOTE = "; the script was rolled back to before it created its temporary objects";
@@ -230,7 +230,7 @@ Deno.test("ScriptTransaction reports no log index for postponed work, and the re
     timeoutMs: 30_000,
     needsWriter: true,
   };
-  deepStrictEqual(node.transaction.runs.at(-1), { sql: "RELEASE transaction_in_script", ...internal });
+  deepStrictEqual(node.transaction.runs.at(-1), { sql: "RELEASE _walraft_script", ...internal });
   deepStrictEqual(node.transaction.runs.at(-2), {
     ...internal,
     sql: DROP,

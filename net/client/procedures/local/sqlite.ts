@@ -224,8 +224,10 @@ export class LocalSqlite {
   #begin(): readonly [commit: string, undo: string] {
     const isNested = this.isInTransaction;
     if (!isNested) this.#rebuilds.reset();
-    this.#db.exec(isNested ? "SAVEPOINT walraft" : "BEGIN IMMEDIATE");
-    return isNested ? ["RELEASE walraft", "ROLLBACK TO walraft; RELEASE walraft"] : ["COMMIT", "ROLLBACK"];
+    this.#db.exec(isNested ? "SAVEPOINT _walraft_local" : "BEGIN IMMEDIATE");
+    return isNested
+      ? ["RELEASE _walraft_local", "ROLLBACK TO _walraft_local; RELEASE _walraft_local"]
+      : ["COMMIT", "ROLLBACK"];
   }
 
   #undo(undo: string, error: unknown): NodeError {

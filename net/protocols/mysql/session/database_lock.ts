@@ -20,8 +20,8 @@ import type { SessionNode } from "../../../server/sessions/session.ts";
 
 const INTERNAL = { ...AS_ROWS, timeoutMs: LIMITS.requestMsDefault, needsWriter: true } as const;
 /** Rolling back to this savepoint undoes the client's changes without releasing the write lock. */
-const SAVEPOINT: Statement = { sql: "SAVEPOINT statements_under_lock_tables", parameters: [] };
-const UNDO: Statement = { sql: "ROLLBACK TO statements_under_lock_tables", parameters: [] };
+const SAVEPOINT: Statement = { sql: "SAVEPOINT _walraft_lock_tables", parameters: [] };
+const UNDO: Statement = { sql: "ROLLBACK TO _walraft_lock_tables", parameters: [] };
 const SQLITE_ABORT_ROLLBACK = 516;
 
 /**

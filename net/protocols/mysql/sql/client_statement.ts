@@ -14,9 +14,9 @@ export const BEGIN_READ_ONLY = only("BEGIN TRANSACTION READONLY");
 export const COMMIT = only("COMMIT");
 export const ROLLBACK = only("ROLLBACK");
 /** This savepoint makes several SQLite statements atomic inside the client's transaction. */
-export const SAVEPOINT = only("SAVEPOINT several_statements");
-export const UNDO = only("ROLLBACK TO several_statements");
-export const RELEASE = only("RELEASE several_statements");
+export const SAVEPOINT = only("SAVEPOINT _walraft_statements");
+export const UNDO = only("ROLLBACK TO _walraft_statements");
+export const RELEASE = only("RELEASE _walraft_statements");
 const NOTHING: StatementText = { ...COMMIT, text: "", kind: "write", keyword: "" };
 
 /** In the `sqlite` dialect, these get columns whose types depend only on their values, and a REGEXP that ignores case. */

@@ -85,10 +85,13 @@ Deno.test("a writing mount is backed up and rolled back at one log index, and a 
   const before = await counts();
   match((await run("rollback", "shop", "--with", "typo", "--as-of", "1s")).err, /no database typo/);
   deepStrictEqual(await counts(), before);
-  const { code, err } = await rollBack();
+  const { code, out, err } = await rollBack();
   deepStrictEqual([code, err], [0, ""]);
   assertOneInstant(await counts());
   ok((await counts())[0]! < before[0]!);
+  match(out, /^Rolled back: shop .* index (\d+)\).*^Rolled back: files .* index \1\)/ms);
+  const [undo, ...others] = [...out.matchAll(/To undo.*: +walraft (.*) --url/g)].map(([, words]) => words!);
+  deepStrictEqual([others, (await run(...undo!.split(" "))).err, await counts()], [[], "", before]);
   match(
     (await run("rollback", "shop", "--as-of", "1s", "--keep-as", "kept")).err,
     /mounted together with files/,

@@ -86,4 +86,10 @@ Deno.test("rollback --with uses one index, shows how to finish after a failure, 
   deepStrictEqual([warned, (await rollBack()).err], [["a", "c"], ""]);
   deepStrictEqual(node.seen("/v1/databases/a/rollback").map(({ json }) => json!.as_of), [7, time, time]);
   equal((await rollBack("--with", "b", "--keep-as", "k")).code, 2);
+  equal((await rollBack("--with", "b=k")).code, 2);
+  const undo = (...words: string[]) => runCommand("rollback", "a", "--to", "k", "--url", node.url, ...words);
+  for (const wrong of ["b", "b=", "a=l"]) equal((await undo("--with", wrong)).code, 2);
+  const unfinished = await undo("--with", "b=l", "--with", "c=m");
+  equal(/run: (.*) --url/.exec(unfinished.err)?.[1], "walraft rollback b --with c=m --to l");
+  equal(/To undo.*: (.*) --url/.exec(unfinished.out)?.[1], "walraft rollback a --to kept");
 });

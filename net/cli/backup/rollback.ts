@@ -29,7 +29,8 @@ export const ROLLBACK = clientCommand({
       kind: "texts",
       name: "with",
       value: "DATABASE",
-      help: "with --as-of, also roll back this database, to the same log index; can be repeated",
+      help:
+        "also roll back this database, to the same log index; with --to, specify DATABASE=KEPT; can be repeated",
     },
     {
       kind: "text",
@@ -59,32 +60,72 @@ a time. If the time is only in the archive, each gets its own last archived stat
     if (target === undefined || (to !== undefined && asOf !== undefined)) {
       throw new UsageError("Specify either --as-of TIME or --to DATABASE");
     }
-    const names = [...new Set([given.database, ...given.with])];
-    if (names.length > 1 && (to ?? given.keepAs) !== undefined) {
-      throw new UsageError(
-        "Cannot combine --with with --to or --keep-as; run a separate command for each database",
-      );
+    const steps = readSteps({ name: given.database, target }, given.with);
+    if (steps.length > 1 && given.keepAs !== undefined) {
+      throw new UsageError("Cannot combine --with with --keep-as; run a separate command for each database");
     }
-    return { ...given, names, target };
+    return { ...given, steps };
   },
-  async run({ names, target: given, keepAs, urls, timeoutMs }, context) {
+  async run({ steps: given, keepAs, urls, timeoutMs }, context) {
     const { client, output, signal } = context;
-    const target = names.length > 1 ? { asOf: await commonIndex(names, given.asOf!, context) } : given;
-    const options = { ...target, timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
-    for (const [at, name] of names.entries()) {
-      const result = await client.database(name).rollback(options).catch((error) => {
-        if (at > 0) output.stderr(explainUnfinished(names.slice(at), target.asOf!, urls.join()));
-        throw error;
-      });
-      output.stdout(explain(name, urls.join(), target, result));
-      noteCorruptFiles(result.damagedFiles, output);
-      if (result.warning !== undefined) output.stderr(`Warning: ${result.warning}\n`);
-      if (names.length > 1 && result.shows?.source === "archive") output.stderr(archiveWarning(name));
+    const isJoint = given.length > 1;
+    const steps = isJoint ? await prepareJointly(given, context) : given;
+    const options = { timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
+    const undo: Step[] = [];
+    try {
+      for (const { name, target } of steps) {
+        const result = await client.database(name).rollback({ ...target, ...options });
+        undo.push({ name, target: { to: result.keptAs } });
+        output.stdout(explain({ name, target }, urls.join(), result, isJoint));
+        noteCorruptFiles(result.damagedFiles, output);
+        if (result.warning !== undefined) output.stderr(`Warning: ${result.warning}\n`);
+        if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(name));
+      }
+    } finally {
+      if (isJoint && undo.length > 0) {
+        output.stdout(`To undo all of this: ${commandFor(undo, urls.join())}\n`);
+      }
+      if (undo.length > 0 && undo.length < steps.length) {
+        const rest = commandFor(steps.slice(undo.length), urls.join());
+        output.stderr(`Not all databases were rolled back. Fix the error below, and then run: ${rest}\n`);
+      }
     }
-    await noteRestOfMount(names, context);
+    await noteRestOfMount(steps.map(({ name }) => name), context);
     return EXIT.ok;
   },
 });
+
+/** The rollback of one database. */
+interface Step {
+  readonly name: string;
+  readonly target: RollbackTarget;
+}
+
+/** @param others the values of `--with` */
+function readSteps(first: Step, others: readonly string[]): Step[] {
+  const steps = new Map([[first.name, first]]);
+  for (const other of others.filter((each) => each !== first.name)) {
+    const [, name = "", to] = /^([^=]*)(?:=(.+))?$/.exec(other) ?? [];
+    if (name === "" || (to === undefined) !== (first.target.to === undefined)) {
+      throw new UsageError("Specify --with DATABASE for --as-of, and --with DATABASE=KEPT for --to");
+    }
+    if (to !== undefined && steps.has(name)) throw new UsageError(`${name} is named twice; name it once`);
+    steps.set(name, { name, target: to === undefined ? first.target : { to } });
+  }
+  return [...steps.values()];
+}
+
+/** Checks that every database exists, and gives all of them the same point in time. */
+async function prepareJointly(steps: readonly Step[], context: ClientContext): Promise<readonly Step[]> {
+  const { client, signal } = context;
+  for (const name of steps.flatMap(({ name, target }) => [name, target.to ?? []].flat())) {
+    await client.describeDatabase(name, { signal });
+  }
+  const given = steps[0]!.target.asOf;
+  if (given === undefined) return steps;
+  const asOf = await commonIndex(steps.map(({ name }) => name), given, context);
+  return steps.map(({ name }) => ({ name, target: { asOf } }));
+}
 
 /**
  * Converts a time to a log index, and checks that every database can be read there. Returns the time unchanged if the
@@ -96,7 +137,6 @@ async function commonIndex(
   { client, signal }: ClientContext,
 ): Promise<AsOf> {
   let found = asOf;
-  for (const name of names) await client.describeDatabase(name, { signal });
   for (const [at, name] of names.entries()) {
     try {
       found = (await client.database(name).query("SELECT 1", [], { asOf: found, signal })).index;
@@ -116,33 +156,32 @@ function archiveWarning(name: string): string {
     "older than its other databases, rows can refer to missing files\n";
 }
 
-function explainUnfinished([name, ...others]: readonly string[], asOf: AsOf, urls: string): string {
-  const time = typeof asOf === "number" ? asOf : new Date(asOf).toISOString();
-  const command = [
-    "walraft rollback",
-    name,
-    ...others.map((each) => `--with ${each}`),
-    `--as-of ${time} --url ${urls}`,
-  ];
-  return `Not all databases were rolled back. Fix the error below, and then run: ${command.join(" ")}\n`;
+/** @param urls included in the command, because the default URL may belong to another cluster */
+function commandFor([first, ...others]: readonly Step[], urls: string): string {
+  const { asOf, to } = first!.target;
+  const time = asOf === undefined || typeof asOf === "number" ? asOf : new Date(asOf).toISOString();
+  return [
+    `walraft rollback ${first!.name}`,
+    ...others.map(({ name, target }) => `--with ${name}${target.to === undefined ? "" : `=${target.to}`}`),
+    to === undefined ? `--as-of ${time}` : `--to ${to}`,
+    `--url ${urls}`,
+  ].join(" ");
 }
 
-/** @param urls included in the suggested commands, because the default URL may belong to another cluster */
-function explain(
-  name: string,
-  urls: string,
-  target: RollbackTarget,
-  { index, keptAs, shows }: RollbackResult,
-): string {
+function explain({ name, target }: Step, urls: string, result: RollbackResult, isJoint: boolean): string {
+  const { keptAs, shows } = result;
+  // Each rollback has its own log entry, whereas the databases of one command share the index that they return to.
+  const isShared = isJoint && shows?.source === "log" && typeof target.asOf === "number";
+  const index = isShared ? target.asOf : result.index;
   const state = shows === undefined
     ? `the database previously named ${target.to} (index ${index})`
     : `as it was after the change at ${
       shows.time?.toISOString() ?? `index ${shows.index}`
     } (from the ${shows.source}; index ${index})`;
+  const undo = isJoint ? "" : `  To undo:    ${commandFor([{ name, target: { to: keptAs } }], urls)}\n`;
   return `Rolled back: ${name} is ${state}.
 The previous state of ${name} is kept as the database ${keptAs}.
   To compare: walraft diff ${name} ${keptAs} --url ${urls}
-  To undo:    walraft rollback ${name} --to ${keptAs} --url ${urls}
-  To discard: walraft drop ${keptAs} --url ${urls}
+${undo}  To discard: walraft drop ${keptAs} --url ${urls}
 `;
 }

@@ -105,9 +105,12 @@ function describeFamily(argv: readonly string[]): string | undefined {
   const [first, second] = argv[0] === "help" ? [argv[1], "--help"] : argv;
   const members = COMMANDS.filter(({ name }) => name.startsWith(`${first} `));
   if (members.length === 0) return undefined;
-  const width = members.reduce((max, { name }) => Math.max(max, name.length), 0);
-  const list = members.map(({ name, summary }) => `  walraft ${name.padEnd(width)}  ${summary}`).join("\n");
-  if (second === "--help" || second === "-h") return `Commands:\n${list}\n`;
+  const list = members.map((each) => `  walraft ${each.name} ${usageOf(each)}\n      ${each.summary}`).join(
+    "\n",
+  );
+  if (second === "--help" || second === "-h") {
+    return `Commands:\n${list}\n\nRun walraft ${first} COMMAND --help for a command's options.\n`;
+  }
   const problem = second === undefined ? "Incomplete command" : `Unknown command "${first} ${second}"`;
   throw new UsageError(`${problem}; use one of these:\n${list}`);
 }

@@ -90,6 +90,9 @@ lrwxrwxrwx            7 2023-11-14T22:13:20Z link -> a/large
   match((await files("extract", "stored", `${directory.path}/no`)).err, /Database stored has no files/);
   match((await files("list", "missing")).err, /no database missing/);
   ok(!existsSync(`${directory.path}/no`));
-  match((await runCommand("files", "--help")).out, /^ {2}walraft files list +list the files/m);
+  match(
+    (await runCommand("files", "--help")).out,
+    /^ {2}walraft files list \[options\] <database>\n +list the files/m,
+  );
   match((await runCommand("files", "lst")).err, /Unknown command "files lst"/);
 });

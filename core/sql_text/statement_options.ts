@@ -65,6 +65,8 @@ export function hasDqliteSetting({ options }: SqlWithOptions, setting: DqliteSet
 export const REQUIRE_SETTLED = "SELECT 1 AS walraft_settled";
 /** Labels the web console's own queries in statistics. It changes no result. */
 export const CONSOLE_MARK = "/* console */ ";
+/** Labels a mount's own queries in the same way. */
+export const MOUNT_MARK = "/* mount */ ";
 
 const MYSQL_RULES = "/*mysql*/";
 const UNTYPED = "/*untyped*/";

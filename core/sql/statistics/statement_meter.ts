@@ -5,7 +5,7 @@ import type { CompiledStatement } from "../compiled_statement.ts";
 import { type EngineConnection, SqliteError } from "../engine.ts";
 import type { EncodedFields, StatementOutcome } from "../values.ts";
 import { type ErrorSummary, summarizeError } from "./error_summary.ts";
-import { collect, HOUSEKEEPING, keyOf, newTally, type Tally } from "./tally.ts";
+import { collect, isHousekeeping, keyOf, newTally, type Tally } from "./tally.ts";
 
 interface MeteredSession {
   readonly connection: EngineConnection;
@@ -193,7 +193,7 @@ export class StatementMeter {
 }
 
 function labelOf(key: string): NonNullable<CompiledStatement["label"]> {
-  return { key, isHousekeeping: HOUSEKEEPING.test(key) };
+  return { key, isHousekeeping: isHousekeeping(key) };
 }
 
 function rowsOf(result: EncodedFields | StatementOutcome): number {

@@ -1,5 +1,5 @@
 import { parseCall } from "../../sql_text/call_statement.ts";
-import { CONSOLE_MARK } from "../../sql_text/statement_options.ts";
+import { CONSOLE_MARK, MOUNT_MARK } from "../../sql_text/statement_options.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { ErrorSummary } from "./error_summary.ts";
 import { normalizedText, type Quoting, TRUNCATED } from "./normalized_text.ts";
@@ -44,17 +44,24 @@ const OTHERS = ` (other statements)${TRUNCATED}`;
 /** Longer than the name of any real procedure. */
 const CALL_LENGTH_MAX = 200;
 /** Matches the keys of statements that the node, drivers and tools send for their own purposes. */
-export const HOUSEKEEPING =
-  /^ (?:\/\* console \*\/|(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:modules\.tidy|timers\.fire|writes\.answer)$|(?:SELECT|WITH)\b(?! walraft_rows\b|.*\bINTO\b).*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
+const HOUSEKEEPING =
+  /^ (?:\/\* (?:console|mount) \*\/|(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:modules\.tidy|timers\.fire|writes\.answer)$|(?:SELECT|WITH)\b(?! walraft_rows\b|.*\bINTO\b).*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
+/** Matches the queries with which a mount of release 0.10 follows its files, because they have no mark. */
+const UNMARKED_MOUNT =
+  /^ SELECT .* FROM directory, changes, writers WHERE version = |^ SELECT format FROM directory$/;
 /** Matches calls that manage or inspect modules, timers and jobs. */
 const MANAGEMENT = /^ CALL (?:(?:modules|timers|writes)\.\w+|jobs\.(?:next|count|list))$/;
 
 /** Returns the key of a statement that no procedure ran. */
 export function keyOf(sql: string, quoting: Quoting, readLengthMax?: number): string {
   const call = parseCall(sql);
-  const mark = sql.startsWith(CONSOLE_MARK) ? CONSOLE_MARK : "";
+  const mark = [CONSOLE_MARK, MOUNT_MARK].find((each) => sql.startsWith(each)) ?? "";
   if (call === undefined) return ` ${mark}${normalizedText(sql, quoting, readLengthMax)}`;
   return ` CALL ${call.module}.${call.procedure}`.slice(0, CALL_LENGTH_MAX);
+}
+
+export function isHousekeeping(key: string): boolean {
+  return HOUSEKEEPING.test(key) || UNMARKED_MOUNT.test(key);
 }
 
 export function isInProcedure({ key }: Tally): boolean {
@@ -68,7 +75,7 @@ export function identityOf(key: string): StatementIdentity {
     kind: called === undefined ? "statement" : "procedure",
     sql: key.slice(at + 1),
     truncated: key.endsWith(TRUNCATED),
-    internal: HOUSEKEEPING.test(key) || MANAGEMENT.test(key),
+    internal: isHousekeeping(key) || MANAGEMENT.test(key),
     procedure: called ?? (key.slice(0, at) || null),
   };
 }

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import type { ClusterQueries } from "../../../core/mount/directory/ports.ts";
+import { MOUNT_MARK } from "../../../core/sql_text/statement_options.ts";
 import { type Client, isWalraftError, type TokenFunction } from "../../client/mod.ts";
 import { isPipeOrDevice } from "../../common/special_files.ts";
 import { visibleLines } from "../../common/table_format.ts";
@@ -83,7 +84,7 @@ function queriesOf(client: Client, signal: AbortSignal): ClusterQueries {
       for (let attempt = 1;; attempt++) {
         const rows: object[] = [];
         try {
-          const stream = client.database(database).stream(sql, [...values], {
+          const stream = client.database(database).stream(MOUNT_MARK + sql, [...values], {
             level: "linearizable",
             signal,
           });

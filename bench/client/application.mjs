@@ -1,6 +1,10 @@
 /** The Node.js application of `client_bench.ts`. It reads one round per line, and prints each outcome. */
+import { Buffer } from "node:buffer";
+import { Socket } from "node:net";
 import process from "node:process";
 import { createInterface } from "node:readline";
+import { Kysely, PostgresDialect } from "kysely";
+import { checkout, SHOP_SCHEMA, shopInvariants } from "./checkout.mjs";
 
 const ROWS = 50_000;
 const SCHEMA = [
@@ -9,10 +13,20 @@ const SCHEMA = [
     SELECT i, concat('User ', i), concat('user', i, '@example.com'), 1000 FROM n`,
   "CREATE TABLE entry (id INTEGER PRIMARY KEY, account INTEGER, note TEXT)",
   "CREATE INDEX entry_account ON entry (account)",
-  "ANALYZE",
 ];
 const SELECT = "SELECT id, name, email, balance FROM account";
 const UPDATE = "UPDATE account SET balance = balance + ? WHERE id = ?";
+
+/** How often a transaction's callback ran again in the current round. */
+let reruns = 0;
+
+function countingReruns(work) {
+  let runs = 0;
+  return (tx) => {
+    if (runs++ > 0) reruns++;
+    return work(tx);
+  };
+}
 
 /** Each workload returns whether its result was right. */
 const WORKLOADS = {
@@ -22,22 +36,37 @@ const WORKLOADS = {
   insert: async (db, id) =>
     (await db.execute("INSERT INTO entry (account, note) VALUES (?, ?)", [id, "A note"])).changes === 1,
   transaction: (db, id) =>
-    db.transaction(async (tx) => {
+    db.transaction(countingReruns(async (tx) => {
       await tx.execute(UPDATE, [-1, id]);
       await tx.execute(UPDATE, [1, id + 500]);
       return await WORKLOADS.insert(tx, id) && await WORKLOADS.read(tx, id);
-    }),
+    })),
+  checkout,
+  "checkout-trigger": (db, id) => checkout(db, id, { hasTrigger: true }),
+  "checkout-pauses": (db, id) => checkout(db, id, { pauseMs: 1 }),
+  // `runRound` adds the delay.
+  "checkout-delay": checkout,
 };
 
 /** Each driver gets the methods of walraft's client. The others use prepared statements and ten connections. */
 const DRIVERS = {
-  async walraft({ url, token }) {
+  async walraft({ url, token, isConcurrent }) {
     const { connect } = await import("walraft");
+    const { transactionWithReruns, WalraftDialect } = await import("walraft/kysely");
+    const database = isConcurrent ? "concurrent" : "main";
     const admin = connect(url, { token });
-    await admin.database("main").batch(SCHEMA);
-    const own = token &&
-      await admin.createToken({ grants: [{ database: "main", right: "write" }] });
-    return connect(url, { token: own?.token, database: "main" });
+    await admin.database(database).batch([...SCHEMA, ...SHOP_SCHEMA.sqlite, "ANALYZE"]);
+    if (isConcurrent) await admin.database(database).execute("PRAGMA concurrent_transactions = ON");
+    const own = token && await admin.createToken({ grants: [{ database, right: "write" }] });
+    const db = connect(url, { token: own?.token, database });
+    const kysely = new Kysely({ dialect: new WalraftDialect(db) });
+    return {
+      dialect: "sqlite",
+      query: (text, params) => db.query(text, params),
+      execute: (text, params) => db.execute(text, params),
+      transaction: (work) => db.transaction(work),
+      kyselyTransaction: (work) => transactionWithReruns(kysely, countingReruns(work)),
+    };
   },
   /** It uses the tables that walraft's client created. */
   async mysql2({ url }) {
@@ -61,17 +90,67 @@ const DRIVERS = {
     const templates = {};
     const templateOf = (text) => templates[text] ??= Object.assign(text.split("?"), { raw: text.split("?") });
     const adapt = (sql) => ({
-      query: async (text, params) => ({ rows: await sql(templateOf(text), ...params) }),
+      query: async (text, params = []) => ({ rows: await sql(templateOf(text), ...params) }),
       execute: async (text, params) => ({ changes: (await sql(templateOf(text), ...params)).count }),
       transaction: (work) => sql.begin((tx) => work(adapt(tx))),
     });
     const sql = postgres(url);
     for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));
-    return adapt(sql);
+    for (const text of [...SHOP_SCHEMA.postgres, "ANALYZE"]) await sql.unsafe(text);
+    const kysely = new Kysely({ dialect: new PostgresDialect({ pool: asPgPool(sql) }) });
+    const kyselyTransaction = (work) => kysely.transaction().execute(work);
+    return { ...adapt(sql), dialect: "postgres", kyselyTransaction };
   },
 };
 
+/** Kysely expects the interface of the package `pg`, which would parse every statement again. */
+function asPgPool(sql) {
+  return {
+    async connect() {
+      const connection = await sql.reserve();
+      return {
+        async query(text, params) {
+          const rows = await connection.unsafe(text, params, { prepare: true });
+          return { rows, command: rows.command, rowCount: rows.count };
+        },
+        release: () => connection.release(),
+      };
+    },
+  };
+}
+
+/** Delays every write to a TCP socket, like a network round trip. Returns a function that ends the delay. */
+function delayWrites(ms) {
+  const { write } = Socket.prototype;
+  Socket.prototype.write = function (data, ...rest) {
+    const copy = typeof data === "string" ? data : Buffer.from(data);
+    // A client may wait for this callback before it writes again, which a real network would not delay.
+    if (typeof rest.at(-1) === "function") process.nextTick(rest.pop());
+    setTimeout(() => this.destroyed || write.call(this, copy, ...rest), ms);
+    return true;
+  };
+  return async () => {
+    // The delayed writes must leave before any later one.
+    await new Promise((resolve) => setTimeout(resolve, ms));
+    Socket.prototype.write = write;
+  };
+}
+
+async function checkInvariants(db) {
+  const invariants = {
+    "transfers keep the total balance": `SELECT sum(balance) - ${ROWS * 1000} FROM account`,
+    ...db.dialect !== undefined && shopInvariants(),
+  };
+  for (const [name, text] of Object.entries(invariants)) {
+    const [difference] = Object.values((await db.query(text)).rows[0]);
+    if (Number(difference) !== 0) throw new Error(`An invariant is off by ${difference}: ${name}`);
+  }
+  return {};
+}
+
 async function runRound(db, { workload, calls, ms }) {
+  const endDelay = workload === "checkout-delay" ? delayWrites(1) : undefined;
+  reruns = 0;
   const before = process.cpuUsage();
   const startMs = performance.now();
   let count = 0;
@@ -83,13 +162,15 @@ async function runRound(db, { workload, calls, ms }) {
     } while (performance.now() - startMs < ms);
   }));
   const { user, system } = process.cpuUsage(before);
-  return { count, ms: performance.now() - startMs, cpuUs: user + system };
+  const outcome = { count, reruns, ms: performance.now() - startMs, cpuUs: user + system };
+  await endDelay?.();
+  return outcome;
 }
 
 let db;
 for await (const line of createInterface({ input: process.stdin })) {
   const round = JSON.parse(line);
   db ??= await DRIVERS[round.driver](round);
-  console.log(JSON.stringify(await runRound(db, round)));
+  console.log(JSON.stringify(round.isCheck ? await checkInvariants(db) : await runRound(db, round)));
 }
 process.exit();

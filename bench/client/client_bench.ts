@@ -5,8 +5,9 @@
  *     [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20]
  *
  * `--only` selects rows by `WORKLOAD/CALLS/DRIVER`, such as `read/64/tls`. The drivers are `client`, `tls` (the client
- * with TLS and a token) and `mysql2`. `--warmup` limits each system's warm-up, in seconds. A ratio is the median and
- * the quartiles of the rounds' ratios.
+ * with TLS and a token), `concurrent` (the client with concurrent transactions) and `mysql2`. `--warmup` limits each
+ * system's warm-up, in seconds. A ratio is the median and the quartiles of the rounds' ratios. The run fails if a
+ * workload breaks one of the application's invariants.
  */
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
@@ -20,19 +21,31 @@ import { describeMachine, machineText } from "../support/machine.ts";
 import { markdownTable, whole } from "../support/report.ts";
 import { cpuMs } from "../support/usage.ts";
 import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
+import { LEADER_HEAD, leaderCells, type LeaderUsage, leaderUsage, usageSince } from "./leader_usage.ts";
 
-const PACKAGES = ["mysql2@3.27.0", "postgres@4.4.0"];
+const PACKAGES = ["kysely@0.28.20", "mysql2@3.27.0", "postgres@4.4.0"];
 /** A writer stays in an executor for a while after a large batch, so single calls are measured first. */
-const LOADS = [1, 64].flatMap((calls) =>
-  ["read", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
-);
-const DRIVERS = ["client", "tls", "mysql2"] as const;
+const LOADS = [
+  ...[1, 64].flatMap((calls) =>
+    ["read", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
+  ),
+  ...["", "-pauses", "-delay", "-trigger"].map((variant) => ({ workload: `checkout${variant}`, calls: 64 })),
+];
+/** The workloads of each driver. */
+const DRIVERS = {
+  client: /./,
+  tls: /^(?!checkout-)/,
+  concurrent: /^(?:transaction|checkout)/,
+  mysql2: /^(?!checkout)/,
+} as const;
 
 interface Server {
   readonly driver: "walraft" | "mysql2" | "postgres";
   readonly url: string;
   readonly token?: string | undefined;
+  readonly isConcurrent?: boolean;
   readonly processIds: readonly number[];
+  readonly leaderUsage?: () => Promise<LeaderUsage>;
 }
 
 type Nodes = Server & { readonly mysqlUrl: string };
@@ -41,16 +54,22 @@ interface Round {
   readonly perSecond: number;
   readonly applicationUs: number;
   readonly serverUs: number;
+  readonly count: number;
+  readonly reruns: number;
+  readonly leader: LeaderUsage | undefined;
 }
 
 type Load = typeof LOADS[number];
-type Driver = typeof DRIVERS[number];
-type Measure = (load: Load, seconds: number) => Promise<Round>;
+type Driver = keyof typeof DRIVERS;
 
-interface System {
+interface Application {
+  readonly measure: (load: Load, seconds: number) => Promise<Round>;
+  readonly checkInvariants: () => Promise<unknown>;
+}
+
+interface System extends Application {
   readonly name: "walraft" | "walraft before" | "PostgreSQL";
   readonly driver: Driver | "postgres.js";
-  readonly measure: Measure;
 }
 
 const { values: options } = parseArgs({
@@ -68,7 +87,9 @@ await using stack = new AsyncDisposableStack();
 const authority = stack.use(await TestAuthority.create());
 
 function driversFor({ workload, calls }: Load): Driver[] {
-  return DRIVERS.filter((driver) => new RegExp(options.only).test(`${workload}/${calls}/${driver}`));
+  return (Object.keys(DRIVERS) as Driver[]).filter((driver) =>
+    DRIVERS[driver].test(workload) && new RegExp(options.only).test(`${workload}/${calls}/${driver}`)
+  );
 }
 
 /** Returns a project with the application and the npm package of a source directory. */
@@ -86,7 +107,9 @@ function installProject(source: string): string {
     tarball!.name,
     ...PACKAGES,
   ], { cwd });
-  Deno.copyFileSync(new URL("application.mjs", import.meta.url), `${cwd}/application.mjs`);
+  for (const file of ["application.mjs", "checkout.mjs"]) {
+    Deno.copyFileSync(new URL(file, import.meta.url), `${cwd}/${file}`);
+  }
   return cwd;
 }
 
@@ -103,38 +126,48 @@ async function startNodes(project: string, token?: string): Promise<Nodes> {
     node.start();
   }
   await cluster.ready();
-  const { url, protocolAddress } = await cluster.leader();
+  const leader = await cluster.leader();
   const processIds = cluster.nodes.map(({ processId }) => processId);
-  return { driver: "walraft", url, token, processIds, mysqlUrl: `mysql://root@${protocolAddress}/main` };
+  return {
+    driver: "walraft",
+    url: leader.url,
+    token,
+    processIds,
+    leaderUsage: () => leaderUsage(leader),
+    mysqlUrl: `mysql://root@${leader.protocolAddress}/main`,
+  };
 }
 
 /** Resolves once the application has connected and created its tables. */
-async function startApplication(project: string, server: Server): Promise<Measure> {
+async function startApplication(project: string, server: Server): Promise<Application> {
+  type Outcome = Record<"count" | "reruns" | "ms" | "cpuUs", number>;
   const application = stack.use(
-    new JobProcess<object, Record<"count" | "ms" | "cpuUs", number>>(`${project}/application.mjs`, [
-      options.node,
-    ]),
+    new JobProcess<object, Outcome>(`${project}/application.mjs`, [options.node]),
   );
   const open = (calls: number) => application.ask({ ...server, workload: "read", calls, ms: 0 }, 0);
   await open(0);
-  return async (load, seconds) => {
+  const measure = async (load: Load, seconds: number): Promise<Round> => {
     // This reopens the connections that timed out during the other systems' turns. Node.js opens up to two per
     // caller, because a connection becomes free only after its caller has continued.
     await open(2 * load.calls);
     const runMs = seconds * 1_000;
+    const leaderBefore = await server.leaderUsage?.();
     const beforeMs = cpuMs(server.processIds)!;
-    const { count, ms, cpuUs } = await application.ask({ ...server, ...load, ms: runMs }, runMs);
+    const { count, reruns, ms, cpuUs } = await application.ask({ ...server, ...load, ms: runMs }, runMs);
     const serverUs = (cpuMs(server.processIds)! - beforeMs) * 1_000 / count;
-    return { perSecond: count / ms * 1_000, applicationUs: cpuUs / count, serverUs };
+    const leader = leaderBefore && usageSince(leaderBefore, await server.leaderUsage!());
+    return { perSecond: count / ms * 1_000, applicationUs: cpuUs / count, serverUs, count, reruns, leader };
   };
+  return { measure, checkInvariants: () => application.ask({ isCheck: true }, 0) };
 }
 
 async function startWalraft(name: System["name"], project: string): Promise<System[]> {
   const nodes = await startNodes(project);
   const mysql: Server = { ...nodes, driver: "mysql2", url: nodes.mysqlUrl };
   return [
-    { name, driver: "client", measure: await startApplication(project, nodes) },
-    { name, driver: "mysql2", measure: await startApplication(project, mysql) },
+    { name, driver: "client", ...await startApplication(project, nodes) },
+    { name, driver: "concurrent", ...await startApplication(project, { ...nodes, isConcurrent: true }) },
+    { name, driver: "mysql2", ...await startApplication(project, mysql) },
   ];
 }
 
@@ -146,18 +179,18 @@ async function startSystems(): Promise<System[]> {
   const systems = await startWalraft("walraft", project);
   if (LOADS.flatMap(driversFor).includes("tls")) {
     const nodes = await startNodes(project, crypto.randomUUID());
-    systems.push({ name: "walraft", driver: "tls", measure: await startApplication(project, nodes) });
+    systems.push({ name: "walraft", driver: "tls", ...await startApplication(project, nodes) });
   }
   if (before !== undefined) systems.push(...await startWalraft("walraft before", before));
   if (options.postgres !== undefined) {
     const servers = stack.use(await ServerProcesses.open("postgres"));
     const url = await startPostgres(servers, options.postgres);
-    const measure = await startApplication(project, {
+    const application = await startApplication(project, {
       driver: "postgres",
       url,
       processIds: servers.processIds,
     });
-    systems.push({ name: "PostgreSQL", driver: "postgres.js", measure });
+    systems.push({ name: "PostgreSQL", driver: "postgres.js", ...application });
   }
   return systems;
 }
@@ -186,10 +219,13 @@ async function compare(systems: readonly System[], load: Load): Promise<string[]
       rounds.push(await measure(load, Number(options.seconds)));
     }
   }
+  for (const { checkInvariants } of systems) await checkInvariants();
   const postgres = results.find(({ name }) => name === "PostgreSQL");
   return results.map(({ name, driver, rounds }, at) => {
     const before = results.find((other) => other.name === "walraft before" && other.driver === driver);
-    const median = (figure: keyof Round): string => whole(quantile(rounds.map((each) => each[figure]), 0.5));
+    const median = (figure: Exclude<keyof Round, "leader">): string =>
+      whole(quantile(rounds.map((each) => each[figure]), 0.5));
+    const total = (figure: "count" | "reruns"): number => rounds.reduce((sum, each) => sum + each[figure], 0);
     return [
       `${load.workload}/${load.calls}/${driver}`,
       name,
@@ -198,6 +234,11 @@ async function compare(systems: readonly System[], load: Load): Promise<string[]
       pairedRatio(rounds, postgres?.rounds),
       median("applicationUs"),
       median("serverUs"),
+      ...leaderCells(
+        rounds.map(({ leader }) => leader).filter((usage) => usage !== undefined),
+        total("count"),
+      ),
+      `${total("reruns")} of ${total("count")}`,
       whole(coldRates[at]!),
       `${seconds}${isSteady ? "" : ", not steady"}`,
     ];
@@ -212,6 +253,8 @@ const HEAD = [
   "÷ PostgreSQL",
   "application µs",
   "server µs",
+  ...LEADER_HEAD,
+  "reruns",
   "first second",
   "warm-up s",
 ];

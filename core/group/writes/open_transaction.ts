@@ -31,6 +31,28 @@ import type { HeldWriter, WriteLockHolder } from "./write_lock_holder.ts";
  */
 const CONFIRM_AFTER_MS = 20;
 
+/**
+ * - `beginning`: the first `begin` step is running.
+ * - `pinned`: that step was skipped, so the first statement must begin the SQLite transaction.
+ * - `open`: a SQLite transaction is open.
+ * - `committed`: no SQLite transaction is open between a commit and the next statement (see `keepsLock`).
+ * - `over`: the write lock was released. A commit or a rollback may still wait for the starting state.
+ */
+type State =
+  | { readonly phase: "beginning"; readonly start?: undefined }
+  | { readonly phase: "pinned" | "open" | "committed"; readonly start: StartingState }
+  | { readonly phase: "over"; readonly start: StartingState | undefined };
+
+type Phase = State["phase"];
+
+/** The phases that can follow each phase, apart from `over`. Each `begin` step enters `open` with a new starting state. */
+const NEXT_PHASES: Readonly<Record<Exclude<Phase, "over">, readonly Phase[]>> = {
+  beginning: ["pinned", "open"],
+  pinned: ["open"],
+  open: ["open", "committed"],
+  committed: ["open"],
+};
+
 interface RunningStep {
   readonly kind: TransactionStep["kind"];
   readonly sentMs: Milliseconds;
@@ -61,14 +83,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #ranMs: Milliseconds = 0;
   /** The longest timeout of any call. */
   #longestTimeoutMs: Milliseconds = 0;
-  /**
-   * Used only if `keepsLock` is set. True between a commit and the next statement, when no SQLite transaction
-   * is open.
-   */
-  #isCommitted = false;
-  /** Whether the `begin` step was skipped and no statement has begun the SQLite transaction yet. */
-  #isBeginPending = false;
-  #phase: "beginning" | "open" | "over" = "beginning";
+  #state: State = { phase: "beginning" };
   #running: RunningStep | undefined;
   /** Whether a client call is in progress. */
   #isBusy = false;
@@ -80,7 +95,6 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   #sql = "BEGIN";
   /** The error for all further calls, set once the transaction is rolling back or has ended. */
   #end: NodeError | undefined;
-  #start: StartingState | undefined;
   /** Whether the previous transaction needed a confirmation, so that this one probably will. */
   readonly #expectsConfirmation: boolean;
   /** Whether a statement has returned its result without waiting for the starting state. */
@@ -102,8 +116,24 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     writer.neededConfirmation = false;
   }
 
+  get #phase(): Phase {
+    return this.#state.phase;
+  }
+
+  /** @param start given if a `begin` step has found a new starting state */
+  #enter(phase: Exclude<Phase, "beginning">, start = this.#state.start): void {
+    // Using the log can end this node's leadership, and with it the transaction, in the middle of a step.
+    if (this.#state.phase === "over") return;
+    if (phase === "over") return void (this.#state = { phase, start });
+    assert(
+      NEXT_PHASES[this.#state.phase].includes(phase),
+      () => `A transaction went from ${this.#phase} to ${phase}`,
+    );
+    this.#state = { phase, start: assertDefined(start, "the starting state") };
+  }
+
   get isOpen(): boolean {
-    return this.#phase === "open" && this.#end === undefined;
+    return this.#phase !== "beginning" && this.#phase !== "over" && this.#end === undefined;
   }
 
   get isKeyed(): boolean {
@@ -111,15 +141,16 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   }
 
   get isProvisional(): boolean {
-    return this.#hasReturnedEarly && this.#committedIndex === undefined && this.#start?.isConfirmed !== true;
+    return this.#hasReturnedEarly && this.#committedIndex === undefined &&
+      this.#state.start?.isConfirmed !== true;
   }
 
   begin(): void {
     const { database, deps: { pool } } = this.#writer;
     // Skipping the `begin` step saves a round trip to the executor while the write lock is held.
-    this.#isBeginPending = this.#pending.keepsLock !== true && !mayBeLong(this.#pending) &&
+    const isPinned = this.#pending.keepsLock !== true && !mayBeLong(this.#pending) &&
       pool.pinWriter(database, this.#onSessionLost);
-    if (this.#isBeginPending) this.#onBegun();
+    if (isPinned) this.#onBegun();
     else this.#send({ kind: "begin", client: this.#pending.client });
   }
 
@@ -128,7 +159,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.isOpen) this.expire(this.#writer.deps.clock.nowMs(), true);
     return this.#call(options.timeoutMs, () => {
       requireWanted(options.signal);
-      if (!this.#isCommitted) return this.#run(statement, options);
+      if (this.#phase !== "committed") return this.#run(statement, options);
       return this.#beginAgain(options.client).then(() => this.#run(statement, options));
     });
   }
@@ -152,11 +183,14 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
       const isEarly = this.#pending.isPipelined === true && mayBeProvisional(statement, outcome);
       if (isEarly) this.#onProvisional(timeoutMs);
       else this.#writer.neededConfirmation = true;
-      return andThen(isEarly || this.#start?.isConfirmed ? undefined : this.#seen(this.#deadlineMs), () => {
-        const value = valueOf(outcome);
-        if (isOnProbation) quarantine.exonerate(work);
-        return value;
-      });
+      return andThen(
+        isEarly || this.#state.start?.isConfirmed ? undefined : this.#seen(this.#deadlineMs),
+        () => {
+          const value = valueOf(outcome);
+          if (isOnProbation) quarantine.exonerate(work);
+          return value;
+        },
+      );
     });
   }
 
@@ -181,8 +215,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   async commit(timeoutMs: Milliseconds): Promise<{ index: LogIndex }> {
     return await this.#call(timeoutMs, async (deadlineMs) => {
-      if (this.#isCommitted) return { index: await this.#seen(deadlineMs) };
-      if (this.#isBeginPending) {
+      if (this.#phase === "committed") return { index: await this.#seen(deadlineMs) };
+      if (this.#phase === "pinned") {
         this.#finish(notOpen("it was committed"), true);
         return { index: await this.#seen(deadlineMs) };
       }
@@ -215,7 +249,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   /** Begins the next SQLite transaction. The write lock is still held from the previous one (see `keepsLock`). */
   async #beginAgain(client: ClientState | undefined): Promise<void> {
     this.#writer.deps.quotas.countWrite(this.#writer.database);
-    this.#isCommitted = false;
+    this.#enter("open");
     this.#entered = undefined;
     valueOf(await this.#step({ kind: "begin", client }));
   }
@@ -223,7 +257,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   /** Resolves once a majority has committed the entry. */
   async #replicated(entered: EntryAt, deadlineMs: Milliseconds): Promise<LogIndex> {
     // The entry confirms the starting state only if it cannot commit without that state.
-    const { tip } = assertDefined(this.#start, "the starting state");
+    const { tip } = assertDefined(this.#state.start, "the starting state");
     assert(
       entered.term === tip.term && entered.index > tip.index,
       "A transaction's entry does not follow its starting state in the same term",
@@ -266,8 +300,8 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     signal: CancelSignal | undefined,
   ): MaybePromise<Outcome<EncodedFields>> {
     requireWanted(signal);
-    const begin = this.#isBeginPending ? { client: this.#pending.client } : undefined;
-    this.#isBeginPending = false;
+    const begin = this.#phase === "pinned" ? { client: this.#pending.client } : undefined;
+    if (begin !== undefined) this.#enter("open");
     return andThen(this.#step(begin === undefined ? step : { ...step, begin }), (outcome) => {
       if (outcome.ok) return outcome;
       const { database: { groupId }, deps: { pool } } = this.#writer;
@@ -325,7 +359,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
   async #seen(deadlineMs: Milliseconds): Promise<LogIndex> {
     try {
       return this.#committedIndex ??
-        await assertDefined(this.#start, "the starting state").confirm(deadlineMs);
+        await assertDefined(this.#state.start, "the starting state").confirm(deadlineMs);
     } catch (error) {
       this.#rollBack(toNodeError(error));
       throw error;
@@ -362,16 +396,17 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
 
   /** @param outcome undefined if the `begin` step was skipped */
   #onBegun(outcome?: Outcome<EncodedFields>): void {
+    let start: StartingState;
     try {
       if (outcome !== undefined) valueOf(outcome);
-      this.#start = new StartingState(this.#writer.deps, this.#pending.requestIndex);
+      start = new StartingState(this.#writer.deps, this.#pending.requestIndex);
     } catch (error) {
       const failure = toNodeError(error);
       this.#pending.reject(failure);
       this.#finish(failure, false);
       return;
     }
-    this.#phase = "open";
+    this.#enter(outcome === undefined ? "pinned" : "open", start);
     this.#sinceMs = this.#writer.deps.clock.nowMs();
     if (this.#end === undefined) this.#pending.resolve(this);
   }
@@ -387,7 +422,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
         return;
       }
       if (this.#pending.keepsLock === true) {
-        this.#isCommitted = true;
+        this.#enter("committed");
         this.#beganMs = this.#writer.deps.clock.nowMs();
         this.#ranMs = 0;
       } else this.#finish(notOpen("it was committed"), true);
@@ -412,17 +447,18 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#phase === "over") return;
     this.#end ??= reason;
     if (this.#running !== undefined) this.#running.stop();
-    else if (this.#isCommitted || this.#isBeginPending) this.#finish(undefined, true);
+    else if (this.#phase === "committed" || this.#phase === "pinned") this.#finish(undefined, true);
     else this.#send({ kind: "rollback" });
   }
 
   #finish(end: NodeError | undefined, isSessionIntact: boolean): void {
+    const wasPinned = this.#phase === "pinned";
     this.#end ??= end;
-    this.#phase = "over";
+    this.#enter("over");
     this.#over.resolve();
     const { database, deps: { pool } } = this.#writer;
     if (!isSessionIntact) pool.closeWriter(database);
-    else if (this.#isBeginPending) pool.unpinWriter(database);
+    else if (wasPinned) pool.unpinWriter(database);
     this.#writer.leave(this);
   }
 
@@ -434,7 +470,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#phase === "over") return;
     const isLost = error instanceof ExecutorLost;
     if (isLost && !error.isCulprit && this.#phase === "beginning" && this.#end === undefined) {
-      this.#phase = "over";
+      this.#enter("over");
       this.#running = undefined;
       return this.#writer.leave(this, [this.#pending]);
     }
@@ -446,7 +482,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     if (this.#phase === "beginning") this.#pending.reject(error);
     const running = this.#running;
     this.#running = undefined;
-    this.#phase = "over";
+    this.#enter("over");
     this.#end ??= error;
     this.#over.resolve();
     running?.settle?.(error);

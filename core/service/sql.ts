@@ -339,22 +339,22 @@ export interface Transaction {
    * The log index at which the transaction's queries read. Undefined before the first query and after the
    * first write. With `preferredIndex`, it is the index of the last change that the queries see.
    */
-  readonly shownIndex?: LogIndex | undefined;
-  /** When a part of a spooled result of this transaction was last written or read, on the clock of the node that runs it. */
-  readonly spooledMs?: Milliseconds | undefined;
+  readonly shownIndex: LogIndex | undefined;
+  /** When a part of a spooled result of this transaction was last written or read, if this node runs it. */
+  readonly spooledMs: Milliseconds | undefined;
   /**
    * Whether the access mode is `read`, either because the client requested it or because the client has no
    * write permission.
    */
-  readonly isReadOnly?: boolean | undefined;
-  /** Whether a deferred transaction on this node has taken the write lock. */
-  readonly hasWriter?: boolean | undefined;
+  readonly isReadOnly: boolean;
+  /** Whether a deferred transaction on this node has taken the write lock. Undefined for any other transaction. */
+  readonly hasWriter: boolean | undefined;
   /** Whether the transaction's statements are being rehearsed, so that it has no lock and its commit can conflict. */
-  readonly isConcurrent?: boolean | undefined;
+  readonly isConcurrent: boolean;
   /** Whether the transaction has begun to write on a leader that will store its idempotency key. */
-  readonly isKeyed?: boolean | undefined;
+  readonly isKeyed: boolean;
   /** Whether a returned result is still unconfirmed. See `TransactionOptions.isPipelined`. */
-  readonly isProvisional?: boolean | undefined;
+  readonly isProvisional: boolean;
   /**
    * Resolves once a majority has committed the transaction. It fails with the same errors as a write, such as
    * `commit_unknown` and `not_leader`. If a deferred foreign key is violated, the transaction stays open, as

@@ -3,8 +3,18 @@ import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { EncodedFields, Statement } from "../sql/values.ts";
 import type { Committed, Transaction, TransactionRunOptions } from "./sql.ts";
 
+/** The properties of a transaction that is a savepoint in another one, which alone has the key, snapshot and lock. */
+export const NESTED_PROPERTIES = {
+  shownIndex: undefined,
+  spooledMs: undefined,
+  hasWriter: undefined,
+  isConcurrent: false,
+  isKeyed: false,
+  isProvisional: false,
+} as const satisfies Partial<Transaction>;
+
 /** Passes everything on to another transaction. A subclass adds one job, and `net/README.md` lists them in order. */
-export abstract class TransactionWrapper implements Required<Transaction> {
+export abstract class TransactionWrapper implements Transaction {
   protected inner: Transaction;
 
   constructor(inner: Transaction) {
@@ -31,7 +41,7 @@ export abstract class TransactionWrapper implements Required<Transaction> {
     return this.inner.spooledMs;
   }
 
-  get isReadOnly(): boolean | undefined {
+  get isReadOnly(): boolean {
     return this.inner.isReadOnly;
   }
 
@@ -39,15 +49,15 @@ export abstract class TransactionWrapper implements Required<Transaction> {
     return this.inner.hasWriter;
   }
 
-  get isConcurrent(): boolean | undefined {
+  get isConcurrent(): boolean {
     return this.inner.isConcurrent;
   }
 
-  get isKeyed(): boolean | undefined {
+  get isKeyed(): boolean {
     return this.inner.isKeyed;
   }
 
-  get isProvisional(): boolean | undefined {
+  get isProvisional(): boolean {
     return this.inner.isProvisional;
   }
 }

@@ -90,11 +90,13 @@ export class RecordingSql implements SessionNode {
 class RecordingTransaction implements Transaction {
   readonly runs: (Statement & TransactionRunOptions)[] = [];
   readonly isReadOnly: boolean;
+  readonly shownIndex = undefined;
+  readonly spooledMs = undefined;
   isOpen = true;
   hasWriter: boolean | undefined;
-  isConcurrent: boolean | undefined;
-  isKeyed: boolean | undefined;
-  isProvisional: boolean | undefined;
+  isConcurrent = false;
+  isKeyed = false;
+  isProvisional = false;
   commitMs: number | undefined;
   rollbackMs: number | undefined;
 

@@ -72,6 +72,11 @@ interface RunningStep {
 export class OpenTransaction implements Transaction, WriteLockHolder {
   readonly requestCount = 1;
   readonly needsLeader = true;
+  readonly isReadOnly = false;
+  readonly isConcurrent = false;
+  readonly hasWriter = undefined;
+  readonly shownIndex = undefined;
+  readonly spooledMs = undefined;
   readonly #pending: PendingTransaction;
   readonly #writer: HeldWriter;
   /**

@@ -112,7 +112,7 @@ export class HeldTransactions {
         timeoutMs = options.spooling?.stallMs ?? timeoutMs;
         const fields = await transaction.run(statement, { ...options, timeoutMs, signal: stop.signal });
         // A write has already taken effect, so it must not fail here.
-        const isRead = options.needsWriter === false || transaction.isReadOnly === true;
+        const isRead = options.needsWriter === false || transaction.isReadOnly;
         if (isRead && fields.bytes.length > FORWARDED_BYTES_MAX) throw tooLargeToForward();
         return { fields };
       }
@@ -197,9 +197,9 @@ export class HeldTransactions {
     const { isOpen = false, isProvisional, isKeyed, isConcurrent, shownIndex: index } = transaction ?? {};
     return {
       ...{ holder: this.#nodeId, id, isOpen, index },
-      ...isKeyed === true && { isKeyed },
-      ...isConcurrent === true && { isConcurrent },
-      ...isProvisional === true && { isProvisional },
+      ...isKeyed && { isKeyed },
+      ...isConcurrent && { isConcurrent },
+      ...isProvisional && { isProvisional },
     };
   }
 }
@@ -217,6 +217,8 @@ interface RemoteTransactionDeps {
  * statement. If a transaction only read data, its commit does not wait for the leader.
  */
 export class RemoteTransaction implements Transaction {
+  readonly hasWriter = undefined;
+  readonly spooledMs = undefined;
   readonly #deps: RemoteTransactionDeps;
   readonly #beginning: BeginCall;
   /** The leader's last response. */

@@ -15,6 +15,7 @@ import type {
   WriteRequest,
   WriteResponse,
 } from "../../../core/service/sql.ts";
+import { NESTED_PROPERTIES } from "../../../core/service/transaction_wrapper.ts";
 import type { ClientState } from "../../../core/sql/values.ts";
 import { createsTemporary, type TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
 import type { SessionNode } from "./session.ts";
@@ -203,6 +204,7 @@ export class ScriptTransaction implements SessionNode {
       held.hasSavepoint = false;
     };
     return {
+      ...NESTED_PROPERTIES,
       isReadOnly: access === "read",
       get isOpen(): boolean {
         return !isOver && held.transaction.isOpen;

@@ -88,7 +88,7 @@ export class SessionTransaction {
   }
 
   get isReadOnly(): boolean {
-    return this.#state.phase === "open" && this.#state.transaction.isReadOnly === true;
+    return this.#state.phase === "open" && this.#state.transaction.isReadOnly;
   }
 
   /** Whether a transaction is open and has taken the write lock. */
@@ -103,7 +103,7 @@ export class SessionTransaction {
 
   /** See `Transaction.isConcurrent`. */
   get isConcurrent(): boolean {
-    return this.#state.phase === "open" && this.#state.transaction.isConcurrent === true;
+    return this.#state.phase === "open" && this.#state.transaction.isConcurrent;
   }
 
   /** Unlike `holdsLock`, this is true after a failed first write, and false as soon as the lock times out. */
@@ -123,7 +123,7 @@ export class SessionTransaction {
   get isProvisional(): boolean {
     const state = this.#state;
     if (state.phase === "lost") return state.rollbackError !== undefined;
-    return state.phase === "open" && state.transaction.isProvisional === true;
+    return state.phase === "open" && state.transaction.isProvisional;
   }
 
   /** False if no COMMIT can change the database or can have changed it. */
@@ -145,9 +145,9 @@ export class SessionTransaction {
   get commitKind(): "keyed" | "empty" | undefined {
     if (this.#state.phase !== "open" || !this.#state.hasKey) return undefined;
     const { isOpen, isKeyed, isReadOnly, hasWriter } = this.#state.transaction;
-    if (isKeyed === true) return "keyed";
+    if (isKeyed) return "keyed";
     if (!isOpen) return undefined;
-    return isReadOnly === true || hasWriter === false ? "empty" : undefined;
+    return isReadOnly || hasWriter === false ? "empty" : undefined;
   }
 
   /** Gives the next transaction an idempotency key. */

@@ -30,6 +30,8 @@ export function readsTables(sql: string): boolean {
  * leader.
  */
 export class UncheckedTransaction implements Transaction {
+  readonly isConcurrent = false;
+  readonly hasWriter = undefined;
   readonly #node: Pick<Sql, "query" | "beginTransaction">;
   readonly #database: string;
   readonly #options: TransactionOptions;
@@ -61,6 +63,14 @@ export class UncheckedTransaction implements Transaction {
 
   get shownIndex(): LogIndex | undefined {
     return this.#current?.shownIndex;
+  }
+
+  get spooledMs(): Milliseconds | undefined {
+    return this.#current?.spooledMs;
+  }
+
+  get isKeyed(): boolean {
+    return this.#current?.isKeyed === true;
   }
 
   get isProvisional(): boolean {

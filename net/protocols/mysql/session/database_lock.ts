@@ -14,6 +14,7 @@ import type {
   WriteRequest,
   WriteResponse,
 } from "../../../../core/service/sql.ts";
+import { NESTED_PROPERTIES } from "../../../../core/service/transaction_wrapper.ts";
 import type { ClientState, EncodedFields, Statement } from "../../../../core/sql/values.ts";
 import { keywordOf } from "../../../../core/sql_text/statements.ts";
 import type { SessionNode } from "../../../server/sessions/session.ts";
@@ -107,6 +108,7 @@ export class DatabaseLock implements SessionNode {
     const isHeld = (): boolean => this.#isHeld;
     let [isOver, hasSavepoint] = [false, false];
     return {
+      ...NESTED_PROPERTIES,
       isReadOnly: access === "read" || !this.isExclusive,
       get isOpen(): boolean {
         return !isOver && isHeld();

@@ -11,7 +11,7 @@ export const FRAME_HEAD_BYTES_MAX = 14;
 /** A server proves that it read the handshake by hashing the client's key with this suffix. */
 export const ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-const CLOSE_CODES = { normal: 1_000, invalid: 1_002 } as const;
+const CLOSE_CODES = { normal: 1_000, invalid: 1_002, notUtf8: 1_007, tooLarge: 1_009 } as const;
 const CONTROL_BYTES_MAX = 125;
 const FINAL_BIT = 0x80;
 const RESERVED_BITS = 0x70;
@@ -21,10 +21,18 @@ const MASK_BYTES = 4;
 const LENGTH_16 = 126;
 const LENGTH_64 = 127;
 
-export type CloseReason = keyof typeof CLOSE_CODES;
+type CloseReason = keyof typeof CLOSE_CODES;
 
 /** The peer violated the protocol, so the connection must be closed. */
-export class InvalidMessage extends Error {}
+export class InvalidMessage extends Error {
+  readonly reason: CloseReason;
+
+  /** @param message becomes the text of the Close frame, so it must be short ASCII */
+  constructor(message: string, reason: CloseReason = "invalid") {
+    super(message);
+    this.reason = reason;
+  }
+}
 
 /**
  * Turns the bytes after the first `FRAME_HEAD_BYTES_MAX` into a frame in place.
@@ -52,8 +60,28 @@ export function frameOf(opcode: number, payload: ArrayLike<number>, mask?: numbe
   return frameAround(bytes, opcode, mask);
 }
 
-export function closeFrame(reason: CloseReason, mask?: number): Uint8Array {
-  return frameOf(Opcode.close, [CLOSE_CODES[reason] >> 8, CLOSE_CODES[reason] & 0xff], mask);
+export function closeFrame(cause: "normal" | InvalidMessage, mask?: number): Uint8Array {
+  const [code, text] = cause === "normal"
+    ? [CLOSE_CODES.normal, ""]
+    : [CLOSE_CODES[cause.reason], cause.message];
+  const payload = [code >> 8, code & 0xff, ...new TextEncoder().encode(text)];
+  return frameOf(Opcode.close, payload.slice(0, CONTROL_BYTES_MAX), mask);
+}
+
+/** Returns the text of a Close frame. Throws InvalidMessage if its status or text is invalid. */
+export function closeTextOf(payload: Uint8Array): string {
+  if (payload.length === 0) return "";
+  const code = payload.length < 2 ? 0 : payload[0]! << 8 | payload[1]!;
+  // 1004 to 1006 are reserved, and must not be sent.
+  const isDefined = code >= 1_000 && code <= 1_014 && (code < 1_004 || code > 1_006);
+  if (!isDefined && (code < 3_000 || code >= 5_000)) {
+    throw new InvalidMessage("a Close frame has no valid status");
+  }
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(payload.subarray(2));
+  } catch {
+    throw new InvalidMessage("a Close frame's text is not UTF-8", "notUtf8");
+  }
 }
 
 function lengthBytesOf(lengthField: number): number {
@@ -156,8 +184,15 @@ export class FrameReader {
     for (let count = 0; count < lengthBytes; count++) length = length * 256 + bytes[at + 2 + count]!;
     const opcode = first & 0x0f;
     const isControl = opcode >= Opcode.close;
-    const bytesMax = isControl ? CONTROL_BYTES_MAX : messageBytesMax - (this.#fragments?.length ?? 0);
-    if (length > bytesMax) throw new InvalidMessage("a WebSocket message is too large");
+    if (isControl && length > CONTROL_BYTES_MAX) {
+      throw new InvalidMessage("a WebSocket control frame is too large");
+    }
+    if (!isControl && length + (this.#fragments?.length ?? 0) > messageBytesMax) {
+      throw new InvalidMessage(
+        `a WebSocket message is too large; the limit is ${messageBytesMax} bytes`,
+        "tooLarge",
+      );
+    }
     const end = start + length;
     if (end > bytes.length) return end;
     if (isMasked) applyMask(bytes, start, end);

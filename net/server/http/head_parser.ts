@@ -261,7 +261,7 @@ function parseFraming(headers: ReadonlyMap<string, string>): BodyFraming {
   return Number(length);
 }
 
-function hasToken(connection: string | undefined, name: string): boolean {
+export function hasToken(connection: string | undefined, name: string): boolean {
   if (connection === undefined) return false;
   return connection === name || connection.split(",").some((token) => token.trim().toLowerCase() === name);
 }

@@ -5,7 +5,9 @@ import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER } from "../../../common/call_
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import type { Access } from "../../access/access.ts";
 import { bearerToken, proxySign } from "../auth.ts";
+import { errorResponse } from "../error_response.ts";
 import { requireCluster } from "../exchange.ts";
+import { hasToken } from "../head_parser.ts";
 import type { HttpRequest, HttpResponse } from "../http_message.ts";
 
 /** 16 bytes in base64. */
@@ -23,6 +25,10 @@ export async function acceptCalls(handshake: HttpRequest, access: Access): Promi
   const principal = await access.admit(bearerToken(handshake));
   handshake.admit?.();
   requireCluster(handshake, access.nodeFor(principal).clusterId);
+  if (handshake.headers.get("sec-websocket-version") !== "13") {
+    const response = errorResponse(badHandshake("sec-websocket-version", "13"), "json");
+    return { ...response, headers: [...response.headers, "sec-websocket-version: 13"] };
+  }
   const accept = createHash("sha1").update(keyOf(handshake) + ACCEPT_SUFFIX).digest("base64");
   const isDirect = handshake.headers.has(DIRECT_HEADER.name) && proxySign(handshake) === undefined;
   const headers = [
@@ -36,10 +42,11 @@ export async function acceptCalls(handshake: HttpRequest, access: Access): Promi
 }
 
 /** Returns the key of a valid handshake. */
-function keyOf({ headers, body }: HttpRequest): string {
+function keyOf({ version, headers, body }: HttpRequest): string {
+  if (version === "1.0") throw badHandshake("version", "HTTP/1.1");
+  if (!hasToken(headers.get("connection"), "upgrade")) throw badHandshake("connection", "upgrade");
   const offered = headers.get("sec-websocket-protocol")?.split(",").map((name) => name.trim());
   if (!offered?.includes(CALLS_PROTOCOL)) throw badHandshake("sec-websocket-protocol", CALLS_PROTOCOL);
-  if (headers.get("sec-websocket-version") !== "13") throw badHandshake("sec-websocket-version", "13");
   if (body.length !== 0) throw badHandshake("body", "empty");
   const key = headers.get("sec-websocket-key") ?? "";
   if (!KEY.test(key)) throw badHandshake("sec-websocket-key", "16 bytes in base64");

@@ -12,6 +12,7 @@ import { CALLS_PATH, CALLS_PROTOCOL, EntryKind } from "../../../common/call_mess
 
 const HEADERS = {
   upgrade: "websocket",
+  connection: "keep-alive, Upgrade",
   authorization: "Bearer the-admin",
   // The example of RFC 6455, 1.3.
   "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==",
@@ -42,6 +43,7 @@ Deno.test("the handshake is rejected like any other request", async () => {
   const rejected = {
     authorization: ["Bearer wrong", "unauthorized"],
     "walraft-cluster": ["other", "wrong_cluster"],
+    connection: ["close", "connection"],
     origin: ["https://other.example", "origin"],
     "sec-websocket-key": ["short", "sec-websocket-key"],
     "sec-websocket-protocol": ["walraft-calls9", "sec-websocket-protocol"],
@@ -51,6 +53,8 @@ Deno.test("the handshake is rejected like any other request", async () => {
     const { code, field } = await errorOf(fixture, handshake({ [name]: value }));
     equal(field ?? code, expected);
   }
+  const { response } = await send(fixture, handshake({ "sec-websocket-version": "8" }));
+  equal(headerOf(response, "sec-websocket-version"), "13");
   equal((await errorOf(fixture, { ...handshake(), method: "GET", body: "x" })).field, "body");
   equal((await errorOf(fixture, { ...handshake(), method: "POST" })).code, "not_found");
   equal((await errorOf(appFixture(), handshake({ via: "1.1 proxy" }))).code, "unauthorized");

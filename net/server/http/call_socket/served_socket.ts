@@ -11,7 +11,7 @@ import { CALL_LIMITS, EntryKind, readEntries } from "../../../common/call_messag
 import { CallTable } from "../../../common/call_table.ts";
 import {
   closeFrame,
-  type CloseReason,
+  closeTextOf,
   frameOf,
   FrameReader,
   InvalidMessage,
@@ -140,7 +140,7 @@ export class ServedSocket {
       frames.push(chunk);
     } catch (error) {
       if (!(error instanceof InvalidMessage)) throw error;
-      this.#end("invalid");
+      this.#end(error);
     }
     this.#keep(frames.heldBytes + this.#calls.statementBytes);
     const { bytes, bytesMax } = this.#deps.metrics.memory.requests;
@@ -157,6 +157,7 @@ export class ServedSocket {
     if (opcode === Opcode.binary) this.#onMessage(payload);
     else if (opcode === Opcode.ping) this.#sendControl(frameOf(Opcode.pong, payload));
     else if (opcode === Opcode.close) {
+      closeTextOf(payload);
       this.#end("normal");
       void this.#writing?.then(() => this.#connection.close());
     }
@@ -226,13 +227,13 @@ export class ServedSocket {
     this.#responses.drop(id);
   }
 
-  #end(reason: CloseReason): void {
+  #end(cause: "normal" | InvalidMessage): void {
     if (this.#state === "ended") return;
     this.#state = "ended";
     this.#activeMs = this.#deps.clock.nowMs();
     this.#responses.clear();
     for (const request of this.#running.values()) request.abort();
-    this.#sendControl(closeFrame(reason));
+    this.#sendControl(closeFrame(cause));
   }
 
   #sendControl(frame: Uint8Array): void {

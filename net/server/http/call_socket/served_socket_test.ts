@@ -1,4 +1,4 @@
-import { deepStrictEqual, equal, ok } from "node:assert/strict";
+import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 import {
@@ -19,7 +19,10 @@ import { ServedSocket } from "./served_socket.ts";
 
 const QUERY = "/v1/databases/main/query";
 const NORMAL = [Opcode.close, 0x03, 0xe8];
-const INVALID = [Opcode.close, 0x03, 0xea];
+
+/** Returns the status and text of each Close frame. */
+const closesOf = ({ controls }: EntryLog): string[] =>
+  controls.map(([, high, low, ...text]) => `${high! * 256 + low!} ${String.fromCharCode(...text)}`);
 
 const call = (id: number, head = QUERY, body = "{}"): PlainEntry => [
   EntryKind.call,
@@ -308,7 +311,25 @@ Deno.test("an invalid message closes the socket, and nothing after it runs", asy
     await s.send(call(1));
     await s.push(frameOf(Opcode.binary, message, 1));
     await s.send(call(9));
-    deepStrictEqual([s.requests.length, s.sent.controls], [1, [INVALID]], name);
+    equal(s.requests.length, 1, name);
+    match(closesOf(s.sent).join("\n"), /^100[29] .+$/, name);
+  }
+});
+
+Deno.test("an oversized message and an invalid Close frame get the statuses of RFC 6455", async () => {
+  const closes = (...payload: number[]) => frameOf(Opcode.close, payload, 1);
+  const frames = [
+    [1009, frameOf(Opcode.binary, new Uint8Array(CALL_LIMITS.messageBytesMax + 1), 1)],
+    [1002, closes(3)],
+    ...[999, 1004, 1006, 1015, 2999, 5000].map((code) => [1002, closes(code >> 8, code)] as const),
+    ...[1000, 1003, 1007, 1014, 3000, 4999].map((code) => [1000, closes(code >> 8, code)] as const),
+    [1007, closes(3, 0xe8, 0xff)],
+    [1000, closes()],
+  ] as const;
+  for (const [status, frame] of frames) {
+    const s = open();
+    await s.push(frame);
+    deepStrictEqual(closesOf(s.sent).map((each) => parseInt(each)), [status]);
   }
 });
 
@@ -318,7 +339,7 @@ Deno.test("statements count toward the node's memory, up to their limit", async 
   for (const number of [0, 1, 0, 1]) await s.send(statement(number, half));
   deepStrictEqual([s.metrics.memory.requests.bytes, s.sent.controls], [CALL_LIMITS.statementsBytesMax, []]);
   await s.send(statement(2));
-  deepStrictEqual(s.sent.controls, [INVALID]);
+  deepStrictEqual(closesOf(s.sent), ["1002 the socket has too many statements"]);
 });
 
 Deno.test("corrupt messages reach only carried routes, and leak no memory", async () => {

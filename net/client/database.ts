@@ -563,7 +563,7 @@ export class Database {
 
   /** Lists running and waiting statements and transactions on all nodes, oldest first, and what blocks each. */
   async activity(options: CallOptions = {}): Promise<Activity> {
-    return toActivity(await this.#ask("GET", `${this.#path}/activity`, options));
+    return toActivity(await this.#ask("GET", `${this.#path}/activity`, options, true));
   }
 
   /**
@@ -572,17 +572,19 @@ export class Database {
    * retry.
    */
   async cancel(id: string, options: CallOptions = {}): Promise<CancelOutcome> {
-    const response = await this.#ask("DELETE", `${this.#path}/activity/${encodeURIComponent(id)}`, options);
+    const path = `${this.#path}/activity/${encodeURIComponent(id)}`;
+    const response = await this.#ask("DELETE", path, options, true);
     return response.outcome as CancelOutcome;
   }
 
   /** Sends a request that any node can serve. */
-  #ask(method: "GET" | "DELETE", path: string, options: CallOptions): Promise<Json> {
+  #ask(method: "GET" | "DELETE", path: string, options: CallOptions, skipsQueue = false): Promise<Json> {
     return this.#runner.run({
       method,
       path,
       isWrite: false,
       repeat: "always",
+      skipsQueue,
       purpose: "any",
       ...callLimits(options, this.#defaults.timeoutMs),
     });

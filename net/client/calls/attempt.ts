@@ -78,6 +78,8 @@ export interface Call extends CallLimits {
   readonly patienceMs?: number;
   /** Whether the call is an event stream or a long poll, which occupies its connection while nothing happens. */
   readonly waits?: boolean;
+  /** Whether the call starts even while others wait in the client, because they may depend on it. */
+  readonly skipsQueue?: boolean;
   /** Set if the request is part of a call that is already traced. */
   readonly trace?: CallTrace | undefined;
 }

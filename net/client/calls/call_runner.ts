@@ -14,11 +14,13 @@ import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
 import { LONGEST_MS } from "./long_call.ts";
 import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
+import { type CallQueue, CallQueues, type Place } from "./queue/call_queue.ts";
+import { isOutOfFiles } from "./queue/open_files.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
 import { NEVER_ABORTED } from "./signals.ts";
 import type { CallSocket } from "./socket/call_socket.ts";
-import { isCarried, sendOnSocket } from "./socket/socket_attempt.ts";
+import { isCarried, sendOnSocket, UNSERVED } from "./socket/socket_attempt.ts";
 import type { Topology } from "./topology.ts";
 import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
 
@@ -67,6 +69,9 @@ const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
 
 const EVENTS = "text/event-stream";
 
+const QUEUE_HINT =
+  "; the call was still waiting for earlier calls; make fewer concurrent calls, or raise timeoutMs";
+
 const NO_ERRORS: ReadonlyMap<string, WalraftError> = new Map();
 
 const DISCOVERY: Call = {
@@ -100,6 +105,10 @@ interface Progress {
   /** All attempts use the same token until a node rejects it, so that a retry cannot run as another user. */
   token: string | undefined;
   isTokenRefreshed: boolean;
+  /** Undefined for a long poll or an event stream, which would keep its place indefinitely. */
+  queued: { readonly queue: CallQueue; readonly place: Place } | undefined;
+  /** Whether the next attempt must use HTTP, because the node did not start the call on its socket. */
+  isUnserved: boolean;
 }
 
 type AttemptLimits = Pick<
@@ -120,6 +129,8 @@ export class CallRunner {
   readonly router: Router;
   readonly #options: CallRunnerOptions;
   readonly #probes: Probes;
+  /** Undefined if calls cannot wait for each other. workerd has its own queue. */
+  readonly #queues: CallQueues | undefined;
   #seenIndex = 0;
   /** Set if the token may not list the nodes, as with an end user's token. */
   #isDiscoveryForbidden = false;
@@ -128,7 +139,12 @@ export class CallRunner {
     this.runtime = runtime;
     this.#options = options;
     const home = new ClusterLink(topology, options.pin?.clusterId);
-    this.router = new Router(home, options.pin !== undefined, (call) => this.run(call));
+    this.router = new Router(
+      home,
+      options.pin !== undefined,
+      (call) => this.run({ ...call, skipsQueue: true }),
+    );
+    this.#queues = runtime.isolatesRequests ? undefined : runtime.queues ?? new CallQueues();
     this.#probes = new Probes(runtime);
   }
 
@@ -223,69 +239,65 @@ export class CallRunner {
   }
 
   async #runAttempts(call: Call, wantsStream: boolean, trace: CallTrace): Promise<Outcome> {
-    const signal = call.signal ?? NEVER_ABORTED;
-    const startMs = this.runtime.nowMs();
-    const progress: Progress = {
-      call,
-      signal,
-      startMs,
-      cluster: this.router.clusterOf(call),
-      hops: 0,
-      tried: [],
-      unusable: NO_ERRORS,
-      attempts: 0,
-      outageAttempts: 0,
-      mayHaveCommitted: false,
-      token: undefined,
-      isTokenRefreshed: false,
-    };
+    const progress = newProgress(call, this.router.clusterOf(call), this.runtime.nowMs());
+    const { signal, startMs } = progress;
     const { token } = this.#options;
     progress.token = typeof token === "function" ? await this.#requestToken(token, progress) : token;
-    for (;;) {
-      if (signal.aborted) throw cancelled(progress);
-      const cluster = progress.cluster = this.router.clusterOf(call);
-      // A stream must know the other nodes before its own node fails. A call that waited for a move must not wait
-      // for discovery too.
-      const seeksLeader = call.purpose === "leader" && call.preferred === undefined && progress.hops === 0;
-      let nowMs = this.runtime.nowMs();
-      if ((seeksLeader || call.accept === EVENTS) && this.#isDiscoveryDue(cluster, nowMs)) {
-        await this.#discover(progress, nowMs);
-        nowMs = this.runtime.nowMs();
+    const queue = call.waits ? undefined : this.#queues?.of(progress.cluster.queueUrl, this.runtime);
+    const place = queue?.enter(startMs + Number(call.timeoutMs), call.skipsQueue === true);
+    progress.queued = queue && { queue, place: place! };
+    try {
+      for (;;) {
+        if (place?.state === "socket") queue!.leaveSocket(place, call.skipsQueue === true);
+        if (place?.state === "waiting" && !await queue!.wait(place, signal) && !signal.aborted) {
+          throw timedOut(progress, progress.cluster.topology.urls, QUEUE_HINT);
+        }
+        if (signal.aborted) throw cancelled(progress);
+        const cluster = progress.cluster = this.router.clusterOf(call);
+        // A stream must know the other nodes before its own node fails. A call that waited for a move must not wait
+        // for discovery too.
+        const seeksLeader = call.purpose === "leader" && call.preferred === undefined && progress.hops === 0;
+        let nowMs = this.runtime.nowMs();
+        if ((seeksLeader || call.accept === EVENTS) && this.#isDiscoveryDue(cluster, nowMs)) {
+          await this.#discover(progress, nowMs);
+          nowMs = this.runtime.nowMs();
+        }
+        const remainingMs = call.timeoutMs - (nowMs - startMs);
+        if (remainingMs <= 0) {
+          throw timedOut(progress, cluster.topology.urls, connectionLimitHint(this.runtime));
+        }
+        const url = this.#nextNode(progress, nowMs);
+        progress.attempts++;
+        trace.attempts++;
+        trace.node = url;
+        const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
+        const { required } = cluster.session;
+        const renew = call.atIndex !== undefined && required === undefined
+          ? cluster.session.renew()
+          : undefined;
+        const sent = call.atIndex === undefined ? call : { ...call, ...call.atIndex(required) };
+        try {
+          const { token } = progress;
+          const limits = { startMs: nowMs, timeoutMs, remainingMs, signal, wantsStream, token, trace };
+          const response = await this.#send(cluster, url, sent, limits, progress);
+          if (response === UNSERVED) {
+            progress.isUnserved = true;
+            progress.attempts--;
+            trace.attempts--;
+            continue;
+          }
+          cluster.topology.onResponse(url);
+          call.onNode?.(url, cluster);
+          return { url, cluster, response, renew };
+        } catch (error) {
+          progress.tried = [...progress.tried, url];
+          if (isWalraftError(error, "unauthorized") && await this.#refreshToken(progress)) continue;
+          const failure = await this.#reroute(error as WalraftError, progress);
+          if (failure !== undefined) await this.#afterFailure(url, failure, progress);
+        }
       }
-      const remainingMs = call.timeoutMs - (nowMs - startMs);
-      if (remainingMs <= 0) {
-        throw timedOut(progress, cluster.topology.urls, connectionLimitHint(this.runtime));
-      }
-      const url = this.#nextNode(progress, nowMs);
-      progress.attempts++;
-      trace.attempts++;
-      trace.node = url;
-      const timeoutMs = Math.min(remainingMs, this.#options.attemptTimeoutMs ?? remainingMs);
-      const { required } = cluster.session;
-      const renew = call.atIndex !== undefined && required === undefined
-        ? cluster.session.renew()
-        : undefined;
-      const sent = call.atIndex === undefined ? call : { ...call, ...call.atIndex(required) };
-      try {
-        const limits = {
-          startMs: nowMs,
-          timeoutMs,
-          remainingMs,
-          signal,
-          wantsStream,
-          token: progress.token,
-          trace,
-        };
-        const response = await this.#send(cluster, url, sent, limits);
-        cluster.topology.onResponse(url);
-        call.onNode?.(url, cluster);
-        return { url, cluster, response, renew };
-      } catch (error) {
-        progress.tried = [...progress.tried, url];
-        if (isWalraftError(error, "unauthorized") && await this.#refreshToken(progress)) continue;
-        const failure = await this.#reroute(error as WalraftError, progress);
-        if (failure !== undefined) await this.#afterFailure(url, failure, progress);
-      }
+    } finally {
+      queue?.end(place!);
     }
   }
 
@@ -339,6 +351,7 @@ export class CallRunner {
     url: string,
     call: Call,
     { startMs, timeoutMs, remainingMs, signal, wantsStream, token, trace }: AttemptLimits,
+    progress?: Progress,
   ): Promise<Json | Response> {
     const { runtime } = this;
     const isLeader = call !== DISCOVERY && this.#options.discover && cluster.topology.leader === url;
@@ -359,11 +372,13 @@ export class CallRunner {
       probes: runtime.isolatesRequests ? new Probes(runtime) : this.#probes,
       isScoped: this.router.isPinned || call.isScoped === true,
     };
-    const socket = this.#socketFor(attempt);
+    const socket = progress?.isUnserved ? "busy" : this.#socketFor(attempt);
+    if (progress !== undefined) progress.isUnserved = false;
     trace.httpReason = typeof socket === "string" ? socket : undefined;
-    return typeof socket === "string"
-      ? sendAttempt(runtime, attempt)
-      : sendOnSocket(runtime, socket, attempt);
+    if (typeof socket === "string") return sendAttempt(runtime, attempt);
+    const response = sendOnSocket(runtime, socket, attempt);
+    if (trace.httpReason === undefined) progress?.queued?.queue.onSocket(progress.queued.place);
+    return response;
   }
 
   /** Returns the socket for an attempt, or why it must use HTTP. */
@@ -400,6 +415,7 @@ export class CallRunner {
     const { call, cluster, signal } = progress;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     if (signal.aborted) throw cancelled(progress);
+    if (isOutOfFiles(error)) this.#queues?.onOutOfFiles();
     const namedNewLeader = this.#learnFrom(cluster, url, error);
     const isUnusable = isUnusableIn(cluster, url, error);
     if (isUnusable) progress.unusable = new Map(progress.unusable).set(url, error);
@@ -528,6 +544,25 @@ export class CallRunner {
     cluster.topology.onResponse(url);
     cluster.topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
   }
+}
+
+function newProgress(call: Call, cluster: ClusterLink, startMs: number): Progress {
+  return {
+    call,
+    signal: call.signal ?? NEVER_ABORTED,
+    startMs,
+    cluster,
+    hops: 0,
+    tried: [],
+    unusable: NO_ERRORS,
+    attempts: 0,
+    outageAttempts: 0,
+    mayHaveCommitted: false,
+    token: undefined,
+    isTokenRefreshed: false,
+    queued: undefined,
+    isUnserved: false,
+  };
 }
 
 function isOutage({ code }: WalraftError): boolean {

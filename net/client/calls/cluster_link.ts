@@ -6,6 +6,8 @@ import type { Topology } from "./topology.ts";
 export class ClusterLink {
   readonly topology: Topology;
   readonly known: KnownCluster;
+  /** Clients that have the same first URL share a queue. */
+  readonly queueUrl: string;
   readonly session: SessionIndex = new SessionIndex();
   /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
   streamUrl: string | undefined;
@@ -15,6 +17,7 @@ export class ClusterLink {
 
   constructor(topology: Topology, clusterId?: string) {
     this.topology = topology;
+    this.queueUrl = topology.seeds[0] ?? "";
     this.known = new KnownCluster(clusterId);
   }
 }

@@ -1,4 +1,5 @@
 /** Detects a node that died while a request was in flight, for example because its machine lost power. */
+import { LIMITS } from "../../../core/base/limits.ts";
 import type { Runtime } from "./runtime.ts";
 import { probeBesidePool } from "./transport/full_pool.ts";
 
@@ -12,6 +13,8 @@ const PROBE_AFTER_MS = 1_000;
  * two.
  */
 const PROBE_MS_MAX = 3_000;
+/** A node that is stopping accepts no connections, but finishes its open work within this time. */
+const DRAINING_MS = LIMITS.drainMsMax + 1_000;
 /** During a probe, how often the client asks the other nodes which node is the leader. */
 const ASK_OTHERS_MS = 250;
 /** During a probe, how often the client checks whether the probe is waiting for one of the calls' connections. */
@@ -45,7 +48,8 @@ interface Probe {
  * responds to neither the probe nor any other request. A leader also counts as dead as soon as another node
  * reports a new leader. All requests to a node share one probe, because a busy node might be unable to handle
  * a separate probe for each request in time. A probe that waits for a free connection would prove nothing, so it is
- * sent again on a connection of its own.
+ * sent again on a connection of its own. A node that rejects the probe's connection may be draining, and gets time
+ * for that. If its process has died, the requests' own connections fail.
  */
 export class Probes {
   readonly #runtime: Runtime;
@@ -90,13 +94,14 @@ export class Probes {
     const runtime = this.#runtime;
     const probe: Probe = { end: new AbortController(), listeners: new Set() };
     const { signal } = probe.end;
-    const end = (verdict: Verdict): void => void (signal.aborted || this.#end(url, verdict));
+    let isDraining = false;
+    const end = (verdict: Verdict): void => void (signal.aborted || isDraining || this.#end(url, verdict));
     const after = (ms: number, callback: () => void): void => {
       if (!signal.aborted) signal.addEventListener("abort", runtime.startTimer(ms, callback));
     };
     const askOthers = async (): Promise<void> => {
       if (await isReplaced?.(signal)) end("replaced");
-      else after(ASK_OTHERS_MS, askOthers);
+      else if (!isDraining) after(ASK_OTHERS_MS, askOthers);
     };
     const bypassQueue = (): void => {
       const onResponse = (): void => this.onResponse(url);
@@ -108,18 +113,17 @@ export class Probes {
     after(QUEUE_CHECK_MS, bypassQueue);
     after(PROBE_MS_MAX, () => end("unresponsive"));
     if (isReplaced !== undefined) after(ASK_OTHERS_MS, askOthers);
-    void this.#isAlive(url, signal).then((isAlive) => isAlive ? this.onResponse(url) : end("unresponsive"));
+    this.#request(url, signal).then(() => this.onResponse(url), (error) => {
+      if (isUnreachable(error)) return end("unresponsive");
+      isDraining = true;
+      after(DRAINING_MS, () => this.#end(url, "unresponsive"));
+    });
     return probe;
   }
 
-  async #isAlive(url: string, signal: AbortSignal): Promise<boolean> {
-    try {
-      const response = await this.#runtime.fetch(`${url}/livez`, { signal, redirect: "manual" });
-      await response.body?.cancel();
-      return true;
-    } catch {
-      return false;
-    }
+  async #request(url: string, signal: AbortSignal): Promise<void> {
+    const response = await this.#runtime.fetch(`${url}/livez`, { signal, redirect: "manual" });
+    await response.body?.cancel();
   }
 
   #end(url: string, verdict: Verdict): void {
@@ -128,6 +132,11 @@ export class Probes {
     probe?.end.abort();
     for (const listener of probe?.listeners ?? []) listener(verdict);
   }
+}
+
+/** Whether the network reported that the node's machine is gone. */
+function isUnreachable(error: unknown): boolean {
+  return /unreach|no route to host/i.test(`${error} ${(Object(error) as Error).cause}`);
 }
 
 /** Whether a node responds to a no-cors request, which browsers allow to any origin. */

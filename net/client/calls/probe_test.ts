@@ -33,6 +33,27 @@ Deno.test("a call that outlasts pauses still abandons a leader that was replaced
   assert.equal(deadCount, 1);
 });
 
+Deno.test("a node that rejects connections gets time to drain, unless its machine is gone", async () => {
+  for (const [code, deadCount] of [["ECONNREFUSED", 0], ["EHOSTUNREACH", 1]] as const) {
+    const runtime = new ManualRuntime();
+    runtime.fetch = () =>
+      Promise.reject(new TypeError("fetch failed", { cause: new Error(`connect ${code}`) }));
+    let count = 0;
+    new Probes(runtime).watch({
+      url: "http://a",
+      isReplaced: () => Promise.resolve(true),
+      onDead: () => count++,
+    });
+    for (const ms of [1_000, 5_500]) {
+      runtime.advance(ms);
+      await idle();
+      assert.equal(count, deadCount);
+    }
+    runtime.advance(500);
+    assert.equal(count, 1);
+  }
+});
+
 Deno.test("a transaction with a long timeout abandons an unresponsive node, and is rerun", () =>
   ClientCluster.with(1, "CREATE TABLE t (a)", async ({ runtime }) => {
     let isPaused = false;

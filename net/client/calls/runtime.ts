@@ -1,3 +1,4 @@
+import { CallQueues } from "./queue/call_queue.ts";
 import { RequestSockets } from "./request_sockets.ts";
 import { type CallSockets, NodeSockets } from "./socket/node_sockets.ts";
 import { NodePool } from "./transport/node_pool.ts";
@@ -16,6 +17,8 @@ export interface Runtime {
   readonly pool?: NodePool | undefined;
   /** Carries SQL calls. It is set only in Node.js, and never with the `fetch` option. */
   readonly callSockets?: CallSockets | undefined;
+  /** The queues of all clients that use the global `fetch`. Other clients have their own. */
+  readonly queues?: CallQueues | undefined;
   /** Replaces `fetch` for requests that wait. It is set only in a browser, and never with a custom `fetch`. */
   readonly sockets?: RequestSockets;
   /**
@@ -85,6 +88,8 @@ function cacheOption(): RequestInit {
   }
 }
 
+let sharedQueues: CallQueues | undefined;
+
 /** @param allowsPrerendering whether to leave caching to the framework */
 export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Runtime {
   const isGlobalFetch = customFetch === undefined || customFetch === globalThis.fetch;
@@ -100,6 +105,7 @@ export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Run
     fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...init }),
     pool: customFetch === undefined ? NodePool.open((url, init) => runtime.fetch(url, init)) : undefined,
     callSockets: customFetch === undefined ? NodeSockets.open(nowMs) : undefined,
+    queues: isGlobalFetch ? sharedQueues ??= new CallQueues() : undefined,
     resendsStrings: "Deno" in globalThis && isGlobalFetch,
     isolatesRequests: "WebSocketPair" in globalThis,
     pageOrigin: (globalThis as { readonly location?: { readonly origin: string } }).location?.origin,

@@ -19,7 +19,11 @@ export function jobCallsOf(
   mustExist = false,
 ): JobCalls {
   /** Runs the calls as one batch and returns the result of the last one. */
-  const batch = async (statementsOf: () => object[], timeoutMs: number): Promise<unknown> => {
+  const batch = async (
+    statementsOf: () => object[],
+    timeoutMs: number,
+    skipsQueue = false,
+  ): Promise<unknown> => {
     const response = await runner.run({
       method: "POST",
       path: `/v1/databases/${encodeURIComponent(db.name)}/batch`,
@@ -32,6 +36,7 @@ export function jobCallsOf(
         }),
       isWrite: true,
       repeat: "always",
+      skipsQueue,
       purpose: "leader",
       ...fixedLimits(timeoutMs),
     });
@@ -41,7 +46,8 @@ export function jobCallsOf(
   return {
     database: db.name,
     call: (procedure, input, timeoutMs = TIMEOUT_MS) =>
-      batch(() => [callStatement(procedure, input)], timeoutMs),
+      // A late renewal would give the job to another worker.
+      batch(() => [callStatement(procedure, input)], timeoutMs, procedure === "jobs.extend"),
     async take(input, timeoutMs, done) {
       const lease = 1 + Math.floor(runner.runtime.random() * Number.MAX_SAFE_INTEGER);
       let again = false;

@@ -274,6 +274,7 @@ export class ServerTransaction implements OpenTransaction {
         body: () => JSON.stringify({ baton, requests }),
         isWrite,
         repeat: baton === undefined ? "always" : "if_unsent",
+        skipsQueue: baton !== undefined,
         purpose: "leader",
         preferred: this.#url,
         cluster: this.#cluster,

@@ -34,6 +34,7 @@ export async function hasCommitted(
       isWrite: false,
       idempotencyKey: key,
       repeat: "always",
+      skipsQueue: true,
       purpose: "leader",
       timeoutMs,
       ownTimeoutMs,

@@ -308,6 +308,7 @@ export class TransactionStream {
       // request has no baton and commits nothing, so it is safe to retry.
       repeat: baton === undefined ? "always" : "if_unsent",
       isRestartable: true,
+      skipsQueue: baton !== undefined,
       purpose: "leader",
       preferred,
       cluster: this.#cluster,

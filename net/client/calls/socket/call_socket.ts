@@ -12,6 +12,7 @@ import {
 import { CallTable } from "../../../common/call_table.ts";
 import {
   closeFrame,
+  closeTextOf,
   frameOf,
   FrameReader,
   InvalidMessage,
@@ -143,9 +144,13 @@ export class CallSocket {
   retire(): void {
     if (this.#state === "closed") return;
     this.#state = "retired";
-    if (this.#waiters.size > 0) return;
+    if (this.#waiters.size === 0) this.#close("normal");
+  }
+
+  #close(cause: "normal" | InvalidMessage): void {
+    if (this.#state === "closed") return;
     this.#state = "closed";
-    this.#wire.write(closeFrame("normal", nextMask()), () => {});
+    this.#wire.write(closeFrame(cause, nextMask()), () => {});
     this.#wire.end();
   }
 
@@ -155,6 +160,7 @@ export class CallSocket {
     try {
       this.#frames.push(chunk);
     } catch (error) {
+      if (error instanceof InvalidMessage) this.#close(error);
       this.onClosed(error as Error);
     }
   }
@@ -162,6 +168,10 @@ export class CallSocket {
   onClosed(error: Error): void {
     this.#state = "closed";
     this.#wire.destroy();
+    this.#endCalls(error);
+  }
+
+  #endCalls(error: Error): void {
     this.#unsent = [];
     for (const waiter of this.#waiters.values()) {
       if (waiter.isSent) this.#remove(waiter.id)?.onLost(error);
@@ -173,7 +183,12 @@ export class CallSocket {
     if (this.#state === "closed") return;
     if (opcode === Opcode.binary) this.#onMessage(payload);
     else if (opcode === Opcode.ping) this.#sendControl(Opcode.pong, payload);
-    else if (opcode === Opcode.close) this.onClosed(new Error("other side closed"));
+    else if (opcode === Opcode.close) this.#onCloseFrame(closeTextOf(payload));
+  }
+
+  #onCloseFrame(text: string): void {
+    this.#close("normal");
+    this.#endCalls(new Error(text === "" ? "other side closed" : `other side closed: ${text}`));
   }
 
   #onMessage(message: Uint8Array): void {

@@ -1,5 +1,6 @@
 /** Tests the client's end of the socket through its public methods. The test plays the node. */
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { ManualRuntime } from "../../../../tests/support/manual_runtime.ts";
 import {
@@ -14,10 +15,11 @@ import { sized } from "../../../../tests/support/rotation.ts";
 import { answer } from "../../../../tests/support/scripted_node.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { CALL_LIMITS, EntryKind, RESULT_FACTS_BYTES } from "../../../common/call_messages.ts";
-import { closeFrame, frameOf, Opcode } from "../../../common/websocket_frames.ts";
+import { closeFrame, frameOf, InvalidMessage, Opcode } from "../../../common/websocket_frames.ts";
 import type { CallReport } from "../../call_reports.ts";
 import { Client, type ClientOptions } from "../../client.ts";
 import { isWalraftError } from "../../walraft_error.ts";
+import { CONNECTIONS } from "../queue/call_queue.ts";
 import { CallSocket, IDLE_MS } from "./call_socket.ts";
 import { STATEMENT_LENGTH_MAX } from "./call_writer.ts";
 
@@ -100,16 +102,43 @@ Deno.test("a token is sent when it changes, also from a token function", async (
   deepStrictEqual(kinds, ["a", statement, query, query, "b", query, "", query]);
 });
 
-Deno.test("messages stay within their limit, and calls beyond the socket's limit use HTTP", async () => {
+Deno.test("messages stay within their limit, and calls beyond the socket's limit wait", async () => {
   const s = open();
   const escaped = "\u0001".repeat(STATEMENT_LENGTH_MAX - 2);
-  for (let count = 0; count < 40; count++) void s.db.query(`${count}${escaped}`, ["€".repeat(12_000)]);
+  for (let count = 0; count < 20; count++) void s.db.query(`${count}${escaped.slice(-2_600)}`);
+  for (let count = 20; count < 40; count++) void s.db.query("SELECT ?", ["€".repeat(16_000)]);
   for (let count = 40; count < CALL_LIMITS.callsMax; count++) void s.read();
   ok(s.sent.entries.length > 1_000, "full messages do not wait for the end of the turn");
-  deepStrictEqual([await s.read(), s.paths()], ["http", ["busy"]]);
+  void s.read();
   await turns();
   equal(s.callCount(), CALL_LIMITS.callsMax);
-  ok(s.sent.entries.slice(0, 80).every(([, , , payload], at) => payload.endsWith(at % 2 === 0 ? "}" : "]")));
+  ok(s.sent.entries.every(([kind, , , payload]) => payload.endsWith(kind === EntryKind.query ? "]" : "}")));
+  // The node would decline the short form of a query that has too many bytes.
+  equal(s.sent.entries.filter(([kind]) => kind === EntryKind.call).length, 20);
+  s.reply(response(1));
+  await turns();
+  deepStrictEqual([s.callCount(), s.posts], [CALL_LIMITS.callsMax + 1, []]);
+});
+
+Deno.test("the calls of a closing socket share few connections, and keep their asynchronous context", async () => {
+  const s = open();
+  const storage = new AsyncLocalStorage<number>();
+  const contexts: unknown[] = [];
+  s.runtime.fetch = () => new Promise(() => contexts.push(storage.getStore()));
+  for (let n = 0; n < 1_000; n++) void storage.run(n, s.read);
+  await turns();
+  s.reply([EntryKind.closing, 0]);
+  await turns();
+  deepStrictEqual(contexts, Array.from({ length: CONNECTIONS }, (_, n) => n));
+});
+
+Deno.test("the client responds to a Close frame, and reports its text", async () => {
+  const s = open();
+  const call = s.write();
+  await turns();
+  s.socket.onData(closeFrame(new InvalidMessage("why")));
+  await rejects(call, /other side closed: why/);
+  deepStrictEqual([s.sent.controls, s.connection.isClosed], [[[Opcode.close, 0x03, 0xe8]], true]);
 });
 
 Deno.test("calls use HTTP while a long response arrives slowly, but not while a call only runs slowly", async () => {

@@ -32,6 +32,18 @@ export function nextMask(): number {
   return masks[--masksLeft]!;
 }
 
+/** Whether a node accepts a query with this body in the short form, whose limit counts bytes. */
+export function fitsShortForm(query: Statement, body: string): boolean {
+  // An escape takes six bytes, and a statement's other fields take fewer than 100.
+  if (6 * (query.sql.length + body.length) + 100 <= CALL_LENGTH_MAX) return true;
+  if (body.length > CALL_LENGTH_MAX) return false;
+  return (utf8 ??= new TextEncoder()).encode(statementJson(query) + body).length <= CALL_LENGTH_MAX;
+}
+
+function statementJson({ sql, level, maxAgeMs }: Statement): string {
+  return JSON.stringify({ sql, rows: "arrays", level, max_age_ms: maxAgeMs });
+}
+
 /** A message must be taken before any other code runs, because all writers share one buffer. */
 export class CallWriter {
   readonly #bytes = scratch ??= new Uint8Array(FRAME_HEAD_BYTES_MAX + CALL_LIMITS.messageBytesMax);
@@ -66,8 +78,7 @@ export class CallWriter {
   }
 
   #addStatement(query: Statement): SentStatement {
-    const { sql, level, maxAgeMs } = query;
-    const json = JSON.stringify({ sql, rows: "arrays", level, max_age_ms: maxAgeMs });
+    const json = statementJson(query);
     const statement = this.#statements.add(query, this.#utf8.encode(json).length);
     this.#add(EntryKind.statement, 0, statement.number, json);
     return statement;

@@ -82,11 +82,12 @@ export class NodeSockets implements CallSockets {
     if (!isForced && hasPoolRules(dispatcher)) return "pool";
     if (!this.#isPlain(token)) return "call";
     const opener = this.#openerOf(url, clusterId);
+    const nowMs = this.#runtime.nowMs();
     const socket = opener.current(dispatcher, isForced);
-    if (typeof socket !== "string") return socket;
+    if (typeof socket !== "string" && !opener.isAging(nowMs)) return socket;
     const [node, runtime, version] = [this.#node, this.#runtime, this.#version];
     const open = () => openSocket({ node, runtime, dispatcher, version, url, clusterId, token });
-    opener.onMissed(runtime.nowMs(), isForced, open);
+    opener.onMissed(nowMs, isForced, open);
     return socket;
   }
 

@@ -11,6 +11,7 @@ import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
 import type { NodeModules } from "./node_handshake.ts";
 import { NodeSockets } from "./node_sockets.ts";
+import { AGE_MS_MAX } from "./socket_opener.ts";
 
 const KEY = Symbol.for("undici.globalDispatcher.2");
 
@@ -99,6 +100,25 @@ Deno.test("a lost or idle socket is reopened, but not immediately", async () => 
     s.agent.sockets.at(-1)!.emit(event, new Error(event));
     equal(await s.call(2, true), "connecting");
     s.runtime.advance(100);
+  }
+});
+
+Deno.test("an old socket is replaced without a gap", async () => {
+  using s = open();
+  await s.call(6);
+  s.runtime.advance(AGE_MS_MAX);
+  deepStrictEqual([await s.call(), await s.call()], ["socket", "socket"]);
+  deepStrictEqual(s.agent.sockets.map(({ writableEnded }) => writableEnded), [true, false]);
+});
+
+Deno.test("an old socket without a successor is closed only if it passes through a proxy", async () => {
+  for (const [response, path] of [[{}, "socket"], [{ "walraft-direct": undefined }, "rejected"]] as const) {
+    using s = open();
+    s.agent.response = response;
+    await s.call(1, true);
+    s.agent.response = undefined;
+    s.runtime.advance(AGE_MS_MAX);
+    equal(await s.call(2, true), path);
   }
 });
 

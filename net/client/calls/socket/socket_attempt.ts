@@ -19,7 +19,7 @@ import type { Runtime } from "../runtime.ts";
 import { onAbort } from "../signals.ts";
 import { PLAIN_VALUE } from "../transport/node_pool.ts";
 import { type CallSocket, TICK_MS, type Waiter } from "./call_socket.ts";
-import { CALL_LENGTH_MAX, STATEMENT_LENGTH_MAX } from "./call_writer.ts";
+import { CALL_LENGTH_MAX, fitsShortForm, STATEMENT_LENGTH_MAX } from "./call_writer.ts";
 import type { SentStatement } from "./sent_statements.ts";
 
 /** Whether a socket could carry the call. A call that must outlast a network pause needs its own connection. */
@@ -39,9 +39,11 @@ function isCarriedPath(path: string): boolean {
   return true;
 }
 
+/** Means that the node did not start the call. The caller sends it over HTTP, in its own asynchronous context. */
+export const UNSERVED: Json = {};
+
 /**
- * Resolves with the parsed response. A call that the socket cannot take, or that the node did not start, is sent over
- * HTTP as part of the same attempt.
+ * Resolves with the parsed response, or with `UNSERVED`. A call that the socket cannot take is sent over HTTP.
  * @throws WalraftError for every failure
  */
 export function sendOnSocket(runtime: Runtime, socket: CallSocket, attempt: Attempt): Promise<Json> {
@@ -56,7 +58,7 @@ class SocketAttempt implements Waiter {
   statement: SentStatement | undefined;
   readonly head: string;
   body = "";
-  readonly query: QueryParts | undefined;
+  query: QueryParts | undefined;
   readonly token: string | undefined;
   readonly #runtime: Runtime;
   readonly #socket: CallSocket;
@@ -93,14 +95,16 @@ class SocketAttempt implements Waiter {
     const { call, signal, remainingMs, timeoutMs, token = "" } = this.#attempt;
     const { query } = this;
     try {
-      this.body = query === undefined
-        ? call.body?.(remainingMs) as string
-        : ` ${query.toNodeMs(remainingMs)} ${JSON.stringify(query.params ?? [])}`;
+      if (query !== undefined) {
+        this.body = ` ${query.toNodeMs(remainingMs)} ${JSON.stringify(query.params ?? [])}`;
+        if (!fitsShortForm(query, this.body)) this.query = undefined;
+      }
+      if (this.query === undefined) this.body = call.body?.(remainingMs) as string;
       if (signal.aborted) throw signal.reason;
     } catch (error) {
       return this.#fail(undefined, error);
     }
-    const length = this.head.length + this.body.length + token.length + (query?.sql.length ?? 0);
+    const length = this.head.length + this.body.length + token.length + (this.query?.sql.length ?? 0);
     if (length > CALL_LENGTH_MAX) return this.#useHttp("size");
     if (this.#socket.isFull) return this.#useHttp("busy");
     this.#stopListening = onAbort(signal, () => this.#abandon(signal.reason));
@@ -147,7 +151,8 @@ class SocketAttempt implements Waiter {
   }
 
   onUnserved(): void {
-    if (!this.#hasEnded) this.#useHttp("busy");
+    this.#end();
+    this.#resolve(UNSERVED);
   }
 
   onLost(error: Error): void {
@@ -156,12 +161,10 @@ class SocketAttempt implements Waiter {
 
   #useHttp(reason: HttpReason): void {
     this.#end();
-    const { call, trace, timeoutMs, startMs } = this.#attempt;
-    const nowMs = this.#runtime.nowMs();
+    const { call, trace } = this.#attempt;
     trace.httpReason = reason;
     const sent = this.query === undefined ? { ...call, body: () => this.body } : call;
-    const rest = { call: sent, timeoutMs: timeoutMs - (nowMs - startMs) };
-    this.#resolve(sendAttempt(this.#runtime, { ...this.#attempt, ...rest }) as Promise<Json>);
+    this.#resolve(sendAttempt(this.#runtime, { ...this.#attempt, call: sent }) as Promise<Json>);
   }
 
   #abandon(reason: unknown, error: unknown = reason): void {

@@ -14,12 +14,19 @@ const CALLS_BEFORE_OPENING = 4;
 const REOPEN_MS = 100;
 /** The pause after a failed handshake doubles, because an older node or a proxy rejects every one. */
 const PAUSE_MS = { min: 1_000, max: 60_000 } as const;
+/**
+ * A proxy that reloads cuts its old connections after a grace period, so the first call after this age opens a
+ * successor. The old socket takes calls until then, and closes when they have ended.
+ */
+export const AGE_MS_MAX = 4_000;
 
 /** @template Route how connections are made. A socket serves only the calls that have its route. */
 export class SocketOpener<Route> {
   /** The number of clients that have used this opener, and have not been closed. */
   userCount = 0;
   #socket: CallSocket | undefined;
+  /** When the socket's handshake began. */
+  #socketMs = -Infinity;
   #route: Route | undefined;
   #isProxied = false;
   #isOpening = false;
@@ -39,12 +46,18 @@ export class SocketOpener<Route> {
     return this.#failureCount > 0 ? "rejected" : "connecting";
   }
 
-  /** Records a call for which `current` had no socket, and opens one if that is due. */
+  /** Whether the socket needs a successor. */
+  isAging(nowMs: number): boolean {
+    return nowMs - this.#socketMs >= AGE_MS_MAX;
+  }
+
+  /** Records a call for which `current` had no socket or an aging one, and opens a socket if that is due. */
   onMissed(nowMs: number, isForced: boolean, open: () => Promise<Opened>): void {
     this.#missedCount = nowMs - this.#missedMs < IDLE_MS ? this.#missedCount + 1 : 1;
     this.#missedMs = nowMs;
-    if (this.#isOpening || this.#socket?.isUsable()) return;
-    if (!isForced && this.#missedCount < CALLS_BEFORE_OPENING) return;
+    const isOpen = this.#socket?.isUsable();
+    if (this.#isOpening || (isOpen && !this.isAging(nowMs))) return;
+    if (!isForced && !isOpen && this.#missedCount < CALLS_BEFORE_OPENING) return;
     if (nowMs - this.#openedMs < this.#pauseMs(isForced)) return;
     this.#openedMs = nowMs;
     void this.#open(open, isForced);
@@ -68,9 +81,12 @@ export class SocketOpener<Route> {
     this.#isOpening = false;
     if (route !== this.#route || this.userCount === 0) return opened?.socket.retire();
     this.#failureCount = opened === undefined ? this.#failureCount + 1 : 0;
+    // A reloaded proxy may reject sockets, and will still cut the old one.
+    if (opened !== undefined || this.#isProxied) this.close();
     if (opened === undefined) return;
     this.#missedCount = 0;
     this.#socket = opened.socket;
+    this.#socketMs = this.#openedMs;
     this.#isProxied = opened.isProxied;
     if (opened.isProxied && !isForced) this.close();
   }

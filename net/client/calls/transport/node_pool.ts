@@ -57,6 +57,14 @@ export class NodePool {
     return dispatcher && poolTransport(dispatcher, habits, this.#zlib);
   }
 
+  /** undici frees a connection only after the turn in which its response ended. An earlier request would open another. */
+  whenReusable(callback: () => void): void {
+    const { setImmediate } = globalThis as { readonly setImmediate?: (callback: () => void) => void };
+    // A test framework may have replaced the function with one that waits for its fake clock.
+    if (String(setImmediate).includes("new Immediate(")) setImmediate!(callback);
+    else callback();
+  }
+
   /** The headers of `fetch` vary by version and scheme, so this copies them from a request that is never sent. */
   #observeFetch(url: string): void {
     if (this.#habits.has(url) || this.#habits.size >= URLS_MAX) return;

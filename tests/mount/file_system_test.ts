@@ -3,6 +3,7 @@ import { deepStrictEqual, fail, match, ok, rejects, strictEqual, throws } from "
 import { dirname } from "node:path";
 import { AssertionError } from "../../core/base/assert.ts";
 import { MemoryMounts } from "../support/memory_mounts.ts";
+import { within } from "../support/waits.ts";
 import { script, ShellConnection, sqlite } from "./connections.ts";
 import { lacksFuse } from "./mount_process.ts";
 
@@ -210,6 +211,36 @@ test(
   },
   true,
 );
+
+for (const ending of ["stays open", "is killed"]) {
+  test(
+    `a commit through a single-file volume ends the lease if its connection ${ending}, but a rollback does not`,
+    "wal",
+    async ({ directory, database, outside }) => {
+      const { lease } = database.remote;
+      const volume = `${outside}/app.db`;
+      const run = (sql: string, then: string) => {
+        Deno.writeTextFileSync(`${outside}/sql`, `${sql};\n.system ${then}\n.system kill -9 $PPID\n`);
+        const commands = `mount --bind app.db ${volume}; sqlite3 ${volume} <${outside}/sql || true`;
+        return script(directory, `touch ${volume}; unshare --mount sh -ec '${commands}'`);
+      };
+      await run("PRAGMA cache_size = 1; BEGIN; CREATE TABLE u AS SELECT zeroblob(99999); ROLLBACK", "true");
+      ok(Deno.statSync(`${volume}-wal`).size > 32);
+      // This request follows the release of the killed process's descriptor.
+      await script(directory, "ls");
+      lease.check();
+      const waiting = `timeout 50 sh -c 'until test -e ${outside}/done; do sleep 0.05; done'`;
+      Deno.writeTextFileSync(`${outside}/wait`, waiting);
+      const writing = run(INSERT, ending === "is killed" ? "true" : `sh ${outside}/wait`);
+      const reason = await within(lease.ended, "the end of the lease").finally(() => {
+        Deno.writeTextFileSync(`${outside}/done`, "");
+        return writing;
+      });
+      ok(reason.message.includes(`They are in ${volume}-wal,`), reason.message);
+    },
+    true,
+  );
+}
 
 Deno.test("volumesIn() ignores other file systems, whole directories, and a file whose WAL is mounted too", {
   ignore,

@@ -23,7 +23,7 @@ import { LockRequests } from "./lock_requests.ts";
 import type { Namespace } from "./namespace.ts";
 import { ReplicatedInode } from "./replicated_inode.ts";
 import { originOf } from "./request_origin.ts";
-import { volumeWarning } from "./single_file_volumes.ts";
+import { VolumeWatch } from "./single_file_volumes.ts";
 
 /** Decodes each FUSE request, and passes it to a name, an inode or an open file. */
 export class FileSystem {
@@ -31,6 +31,7 @@ export class FileSystem {
   readonly #channel: Pick<Channel, "invalidate">;
   readonly #guarded: GuardedOperations;
   readonly #locks = new LockRequests();
+  readonly #volumes = new VolumeWatch();
   readonly #files = new Map<number, OpenFile>();
   /** The entries of each open directory, as of the last read from its start. */
   readonly #listings = new Map<number, readonly DirectoryEntry[]>();
@@ -104,6 +105,7 @@ export class FileSystem {
         this.#fileOf(request).close();
         this.#files.delete(handle);
         this.#listings.delete(handle);
+        this.#volumes.closed(handle);
         // Only open file description locks remain after the flush.
         return this.#close(inode, (lock) => lock.handle === handle, originOf(request, handle));
       }
@@ -204,8 +206,9 @@ export class FileSystem {
     }
     // SQLite never opens a file only for writing. Such writes bypass the cache, so that they cannot leave bytes in it.
     if (access === Open.WRONLY) return this.#opened(inode.open(), Caching.none | Caching.kept);
-    inode.name.warnOnce(() => volumeWarning(thread, inode.name.text));
-    return this.#opened(inode.open());
+    const reply = this.#opened(inode.open());
+    this.#volumes.opened(this.#lastHandle, inode.name, thread);
+    return reply;
   }
 
   /** If a process is killed during a write, the kernel may cache its bytes and never send the request. */

@@ -1,23 +1,70 @@
 /**
  * Through a bind mount of the database file alone, SQLite commits to a WAL next to that mount. Until its checkpoint,
- * a writer makes the same calls on the database as a reader, so the mount cannot fail one without the other.
+ * a writer makes the same calls on the database as a reader, so the mount allows both, and watches that WAL.
  */
 import { Buffer } from "node:buffer";
 import { readProcFile } from "../system/descriptor.ts";
 import type { RawText } from "../system/libc.ts";
+import { ForeignWal } from "./foreign_wal.ts";
+import type { ReplicatedName } from "./replicated_inode.ts";
 
 const FIX = "give the application the mount's whole directory";
 
-/** Returns a warning if the thread can reach the file through a single-file volume. */
-export function volumeWarning(thread: number, name: string): string | undefined {
-  const [volume] = volumesIn(mountsOf(thread), name);
-  if (volume === undefined) return undefined;
-  return `a process can reach ${name} through the single-file volume ${volume}. Commits through that path are ` +
-    `not replicated, and reads can miss recent commits; ${FIX}`;
+const CHECK_EVERY_MS = 1_000;
+/** Each watched WAL needs a descriptor. Further connections usually share a WAL that is already watched. */
+const WATCHED_MAX = 64;
+
+/** Ends the lease if a process commits through a single-file volume while it has the database open. */
+export class VolumeWatch {
+  /** The function that ends each watch, by the handle of the open database. */
+  readonly #watches = new Map<number, () => void>();
+
+  /** Call before the reply to an open for writing. */
+  opened(handle: number, name: ReplicatedName, thread: number): void {
+    const mounts = mountsOf(thread);
+    const volumes = volumesIn(mounts, name.text);
+    if (volumes.length === 0) return;
+    name.warnOnce(() =>
+      `a process can reach ${name.text} through the single-file volume ${
+        volumes[0]
+      }. Commits through that path are ` +
+      `not replicated, and reads can miss recent commits; ${FIX}`
+    );
+    if (this.#watches.size === WATCHED_MAX) return;
+    // This thread would wait for itself if it touched a path inside the mount.
+    const points = ownMountsIn(mounts).map(([, point]) => `${point}/`.replace("//", "/"));
+    const wals = volumes.map((volume) => `${volume}-wal`)
+      .filter((path) => !points.some((point) => `${path}/`.startsWith(point)))
+      .slice(0, WATCHED_MAX)
+      .flatMap((path) => ForeignWal.open(thread, path) ?? []);
+    const { lease } = name.replica.database.remote;
+    const check = (): void => {
+      const wal = wals.find((each) => each.hasNewCommit());
+      if (wal !== undefined) lease.end(committedOutside(name.text, wal.path));
+    };
+    const timer = setInterval(check, CHECK_EVERY_MS);
+    Deno.unrefTimer(timer);
+    this.#watches.set(handle, () => {
+      clearInterval(timer);
+      check();
+      for (const wal of wals) wal.close();
+    });
+  }
+
+  closed(handle: number): void {
+    this.#watches.get(handle)?.();
+    this.#watches.delete(handle);
+  }
 }
 
 export function foreignWalError(thread: number, name: string): Error {
-  const files = volumesIn(mountsOf(thread), name).map((volume) => `${volume}-wal`).join(" or ");
+  return committedOutside(
+    name,
+    volumesIn(mountsOf(thread), name).map((volume) => `${volume}-wal`).join(" or "),
+  );
+}
+
+function committedOutside(name: string, files: string): Error {
   return new Error(
     `A connection committed to ${name} through a WAL outside the mount, so the cluster lacks those commits, and ` +
       `the mount stops. They are in ${files || "the -wal file next to the path that it opened"}, in the ` +
@@ -31,11 +78,16 @@ export function foreignWalError(thread: number, name: string): Error {
  * @param mounts the content of /proc/PID/mountinfo
  */
 export function volumesIn(mounts: RawText, name: string): string[] {
-  const own = mounts.split("\n").filter((line) => line.includes(" - fuse.walraft "))
-    .map((line) => line.split(" ").slice(3, 5).map(unescaped));
+  const own = ownMountsIn(mounts);
   const pointsOf = (file: string): string[] =>
     own.filter(([root]) => root === `/${file}`).map(([, point]) => point!);
   return pointsOf(name).filter((point) => !pointsOf(`${name}-wal`).includes(`${point}-wal`));
+}
+
+/** Returns the root and the mount point of each of walraft's entries. */
+function ownMountsIn(mounts: RawText): string[][] {
+  return mounts.split("\n").filter((line) => line.includes(" - fuse.walraft "))
+    .map((line) => line.split(" ").slice(3, 5).map(unescaped));
 }
 
 function unescaped(field: RawText): string {

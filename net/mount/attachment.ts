@@ -7,6 +7,8 @@ import type { Replica } from "./files/replicated_inode.ts";
 import { Channel } from "./fuse/channel.ts";
 import { attach, detachStopped } from "./fuse/mount_point.ts";
 import type { MountDirectory } from "./mount_directory.ts";
+import type { ReplicatedFile } from "./mount_options.ts";
+import { placeholderNote } from "./placeholder_lookups.ts";
 
 export interface AttachedFiles {
   readonly directory: MountDirectory;
@@ -14,6 +16,8 @@ export interface AttachedFiles {
   /** Set if the mount has `--files`. */
   readonly guard: ChangeGuard | undefined;
   readonly onWrite: WriteObserver;
+  /** The named databases that a standby does not serve. */
+  readonly placeholders?: readonly ReplicatedFile[];
 }
 
 /** The file system while it covers the directory. The main thread must not touch a path inside it. */
@@ -24,7 +28,7 @@ export class Attachment implements AsyncDisposable {
   readonly #channel: Channel;
 
   constructor(attached: AttachedFiles, allowsOthers: boolean, report: (message: string) => void) {
-    const { directory, replicas, guard, onWrite } = attached;
+    const { directory, replicas, guard, onWrite, placeholders } = attached;
     this.#directory = directory;
     const channel = this.#channel = new Channel(attach(directory.path, allowsOthers));
     const names = new Namespace(directory.descriptor, replicas, channel, {
@@ -32,7 +36,11 @@ export class Attachment implements AsyncDisposable {
       hasFiles: guard !== undefined,
     });
     const files = new FileSystem(names, channel, new GuardedOperations(guard, names, report));
-    this.served = channel.serve((request) => files.handle(request));
+    this.served = channel.serve((request) => {
+      const note = placeholders && placeholderNote(request, names, placeholders);
+      if (note !== undefined) report(note);
+      return files.handle(request);
+    });
     this.served.catch(() => {});
   }
 

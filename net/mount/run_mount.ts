@@ -119,7 +119,13 @@ class Mount implements AsyncDisposable {
     const wait = isStandby ? ownerIn(message) : "";
     if (wait === this.#loggedWait) return;
     this.#loggedWait = wait;
-    this.#context.report(`Waiting ${isStandby ? "as a standby" : "for the cluster"}: ${message}`);
+    const names = this.#options.files.map(({ name }) => name).join(", ");
+    const hint = names === ""
+      ? ""
+      : `. Run the application's commands there, because they cannot open ${names} here`;
+    this.#context.report(
+      isStandby ? `Waiting as a standby: ${message}${hint}` : `Waiting for the cluster: ${message}`,
+    );
   }
 
   async #own(lease: Lease): Promise<number> {

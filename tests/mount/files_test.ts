@@ -55,6 +55,8 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       await rejects(script(standby.directory, change), /Read-only file system/, change);
     }
     await script(standby.directory, "echo y > b.log");
+    await rejects(sqlite(standby.file, "SELECT * FROM t"), /unable to open/);
+    await standby.logged(/looked up app.db, which cannot be opened on a standby/);
 
     await script(owner.directory, "echo unsynced > last");
     strictEqual(await owner.stop(), 0);

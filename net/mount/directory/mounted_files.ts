@@ -124,7 +124,11 @@ export class MountedFiles implements AsyncDisposable {
       if (this.#cover === undefined && plan.isProtected && replica.isFollowing) {
         plan.noteCovered();
         const attached = { directory, replicas: [], guard: replica.standbyGuard, onWrite(): void {} };
-        this.#cover = new Attachment(attached, this.#options.allowsOthers, this.#context.report);
+        this.#cover = new Attachment(
+          { ...attached, placeholders: plan.files },
+          this.#options.allowsOthers,
+          this.#context.report,
+        );
       }
       replica.poll();
     });

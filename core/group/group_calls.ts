@@ -28,6 +28,7 @@ import type {
   SnapshotRequest,
 } from "./call_types.ts";
 import type {
+  FileAccess,
   MountCommitPart,
   MountedState,
   MountLease,
@@ -172,6 +173,11 @@ export interface GroupMethods extends WriteMethods {
   /** Version 0.9 lacks these two. It would ignore the `directory` of a `mount_acquire`. */
   mount_acquire_directory: { request: MountRequest; response: MountLease };
   mount_record: { request: { owner: string; record: MountRecord }; response: null };
+  /** Version 0.10 lacks this one. */
+  mount_access: {
+    request: { owner: string; database: string; access?: FileAccess };
+    response: FileAccess | null;
+  };
   clear_mark: { request: { name: string }; response: boolean };
   snapshot_begin: { request: SnapshotRequest; response: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; response: SnapshotPages };

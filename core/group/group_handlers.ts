@@ -236,6 +236,8 @@ function mountHandlers(
     mount_acquire_directory: (request, timeoutMs) => mounts.acquire(request, until(timeoutMs)),
     mount_record: ({ owner, record }, timeoutMs) =>
       mounts.record(owner, record, until(timeoutMs)).then(() => null),
+    mount_access: ({ owner, database, access }, timeoutMs) =>
+      mounts.access(owner, database, access, until(timeoutMs)),
     mount_renew: ({ owner, report }, timeoutMs) =>
       mounts.renew(owner, until(timeoutMs), report).then(() => null),
     mount_release: ({ owner }, timeoutMs) => mounts.release(owner, until(timeoutMs)).then(() => null),

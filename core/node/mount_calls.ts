@@ -6,7 +6,7 @@ import type { NodeRuntime } from "./node_runtime.ts";
 
 const DIRECTORY_METHODS: ReadonlySet<PeerMethod> = new Set(["mount_acquire_directory", "mount_record"]);
 
-/** Returns the mount methods of a node, all of which run on the leader. */
+/** Returns the mount methods of a node, all of which but `describeMounts` run on the leader. */
 export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
   const { clock } = member.options;
   const atLeader = async <M extends PeerMethod>(
@@ -32,6 +32,8 @@ export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
       void await atLeader("mount_renew", { owner, ...report && { report } }, timeoutMs),
     recordMount: async (owner, record, timeoutMs) =>
       void await atLeader("mount_record", { owner, record }, timeoutMs),
+    accessMount: (owner, database, access, timeoutMs) =>
+      atLeader("mount_access", { owner, database, ...access && { access } }, timeoutMs),
     releaseMount: async (owner, timeoutMs) => void await atLeader("mount_release", { owner }, timeoutMs),
     fenceMount: (owner, database, timeoutMs) => atLeader("mount_fence", { owner, database }, timeoutMs),
     readMount: (request, timeoutMs) => atLeader("mount_read", request, timeoutMs),
@@ -42,5 +44,7 @@ export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
       return version;
     },
     clearMark: (name, timeoutMs) => atLeader("clear_mark", { name }, timeoutMs),
+    describeMounts: (names, timeoutMs) =>
+      member.group.mounts.stored.describe(names, clock.nowMs() + timeoutMs),
   };
 }

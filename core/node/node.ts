@@ -552,11 +552,13 @@ export class Node implements NodeService {
   acquireMount: Mounts["acquireMount"] = (...given) => this.#mounts.acquireMount(...given);
   renewMount: Mounts["renewMount"] = (...given) => this.#mounts.renewMount(...given);
   recordMount: Mounts["recordMount"] = (...given) => this.#mounts.recordMount(...given);
+  accessMount: Mounts["accessMount"] = (...given) => this.#mounts.accessMount(...given);
   releaseMount: Mounts["releaseMount"] = (...given) => this.#mounts.releaseMount(...given);
   fenceMount: Mounts["fenceMount"] = (...given) => this.#mounts.fenceMount(...given);
   readMount: Mounts["readMount"] = (...given) => this.#mounts.readMount(...given);
   commitMount: Mounts["commitMount"] = (...given) => this.#mounts.commitMount(...given);
   clearMark: MountAdmin["clearMark"] = (...given) => this.#mounts.clearMark(...given);
+  describeMounts: MountAdmin["describeMounts"] = (...given) => this.#mounts.describeMounts(...given);
 
   listConsumers: Consumers["listConsumers"] = (...given) => this.#consumers.list(...given);
   acknowledge: Consumers["acknowledge"] = (...given) => this.#consumers.acknowledge(...given);

@@ -24,6 +24,16 @@ export interface Mounts {
    * if the record is unchanged. The record must name exactly the owner's databases.
    */
   recordMount(owner: string, record: MountRecord, timeoutMs: Milliseconds): Promise<void>;
+  /**
+   * Returns how a named database's file last appeared on an owner, or null if that is unknown.
+   * @param access is stored first. Its mode is then the mode of the file on every later owner.
+   */
+  accessMount(
+    owner: string,
+    database: string,
+    access: FileAccess | undefined,
+    timeoutMs: Milliseconds,
+  ): Promise<FileAccess | null>;
   /** Ends the lease, so that a standby can start immediately. */
   releaseMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
   /**
@@ -68,6 +78,16 @@ export interface MountRecord {
   readonly database: string;
   readonly excludes: readonly string[];
   readonly named: readonly { readonly path: string; readonly database: string }[];
+}
+
+/** A named database's file on one machine. */
+export interface FileAccess {
+  /** Its absolute path. */
+  readonly path: string;
+  /** Its permission bits. */
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
 }
 
 export interface MountLease {
@@ -122,6 +142,20 @@ export interface MountAdmin {
    * @returns whether the database was marked
    */
   clearMark(name: string, timeoutMs: Milliseconds): Promise<boolean>;
+  /**
+   * Describes those of the databases that have a mark, a record or a file's mode, from this node's own state. A cluster that has never
+   * had a mount reads the mark only if it is asked for a single database.
+   */
+  describeMounts(names: readonly string[], timeoutMs: Milliseconds): Promise<StoredMount[]>;
+}
+
+/** A database that belongs to a running or stopped mount, or is a copy of one that did. */
+export interface StoredMount {
+  readonly name: string;
+  /** Whether it is marked as externally written. */
+  readonly isMarked: boolean;
+  readonly record?: MountRecord | undefined;
+  readonly access?: FileAccess | undefined;
 }
 
 /** A mounted database and its owner's report. A leader of version 0.9 sets only `database` and `holder`. */

@@ -26,6 +26,8 @@ export type MountMethod =
   | "fence"
   | "read"
   | "commit"
+  // Version 0.10 lacks this method.
+  | "access"
   | typeof DIRECTORY_METHODS[number];
 
 export interface MountMessage {

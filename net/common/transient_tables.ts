@@ -1,5 +1,5 @@
 /**
- * The tables of the settings database whose rows belong to open connections and expire. They are not an operator's
+ * The tables of the settings database whose rows expire, or are written again by their connections. They are not an operator's
  * data, so a restore may replace them. Each name includes its format version.
  */
 export const TRANSIENT_TABLES = {
@@ -7,4 +7,5 @@ export const TRANSIENT_TABLES = {
   readLocks: "read_locks_1",
   foreignKeySwitches: "foreign_key_switches_1",
   mountLeases: "mount_leases_1",
+  mountAccess: "mount_access_1",
 } as const;

@@ -4,6 +4,7 @@ import { RemoteDatabase } from "../../core/mount/remote_database.ts";
 import type { Replica } from "./files/replicated_inode.ts";
 import type { MountContext } from "./mount_options.ts";
 import { nothingToImport, type PlannedFile } from "./mount_plan.ts";
+import { SharedMode } from "./shared_mode.ts";
 import { SpillFile } from "./system/spill_file.ts";
 
 /** Makes a named database ready to be served. */
@@ -18,7 +19,10 @@ export async function openReplica(
   await importIfPending(file, remote, context);
   const spillDirectory = placeholder.open();
   const database = new MountedDatabase(remote, { open: () => new SpillFile(spillDirectory) });
-  return { name, database, access: placeholder.openRecord(), report: context.report };
+  const access = placeholder.openRecord();
+  const mode = new SharedMode(remote, placeholder.path, access, context.report);
+  await mode.adopt();
+  return { name, database, access, onAccessChange: () => mode.store(), report: context.report };
 }
 
 /** Afterward, the cluster has the database, and the directory has its placeholder. */
@@ -30,6 +34,8 @@ export async function importIfPending(
   if (pendingImport !== undefined) {
     report(`Importing ${placeholder.path} as ${database}`);
     await pendingImport.run(remote, signal);
+    using access = placeholder.openRecord();
+    await new SharedMode(remote, placeholder.path, access, report).store();
     report(
       `Imported ${name}; the original is now ${pendingImport.keptPath}. ` +
         "Delete it once the application works and the cluster has a backup",

@@ -1,16 +1,20 @@
 import { existsSync, lstatSync, readdirSync, rmSync, type Stats } from "node:fs";
 import { basename, dirname } from "node:path";
+import { placeholderRecordName } from "../../core/base/names/placeholder_record.ts";
 import { diskFailure } from "./disk_failure.ts";
 import type { ReplicatedFile } from "./mount_options.ts";
-import { Descriptor } from "./system/descriptor.ts";
+import { Descriptor, readProcFile } from "./system/descriptor.ts";
 import { cString, libc, Open, toRaw } from "./system/libc.ts";
 import { SPILL_NAME } from "./system/spill_file.ts";
 
 /**
  * This file records that the database has existed in the cluster, and has the database's owner and mode. Its
- * name contains the format version and the database. Its content is only for people, so a crash cannot corrupt it.
+ * name contains the format version and the database. No content is required, so a crash cannot corrupt it.
  */
 const RECORD_PATTERN = /^walraft-mount-1\.(.+)\.txt$/;
+const RECORD_MODE = 0o644;
+/** An optional last line of the record. A mode that differs from it was changed on this machine. */
+const NOTED_MODE = /^Last known mode: ([0-7]{3})\n$/m;
 
 /**
  * A directory with a replicated file's name. While nothing is mounted, it keeps the application from creating an
@@ -97,10 +101,11 @@ export class Placeholder {
   #writeRecord(original: Stats | undefined): void {
     const text = `This directory is a placeholder for the walraft database "${this.database}".\n` +
       "It keeps the application from creating an empty database. Start the application with walraft mount.\n";
-    Deno.writeTextFileSync(this.#recordPath, text, { createNew: true, mode: 0o644 });
+    Deno.writeTextFileSync(this.#recordPath, text, { createNew: true, mode: RECORD_MODE });
     using record = this.openRecord();
     const { uid, gid } = original ?? lstatSync(dirname(this.path));
     if (original !== undefined) libc.chmod(cString(record.path), original.mode & 0o777);
+    else noteMode(record, record.status().mode & 0o777);
     if (libc.geteuid() === 0) record.chown(uid, gid);
     syncPath(this.path);
   }
@@ -147,11 +152,39 @@ export class Placeholder {
   }
 
   get #recordName(): string {
-    return `walraft-mount-1.${this.database}.txt`;
+    return placeholderRecordName(this.database);
   }
 
   get #recordPath(): string {
     return `${this.path}/${this.#recordName}`;
+  }
+}
+
+/** Returns the mode that the record had when it was created, or when it last matched the cluster's. */
+export function notedMode(record: Descriptor): number {
+  const noted = NOTED_MODE.exec(textOf(record))?.[1];
+  if (noted !== undefined) return parseInt(noted, 8);
+  const umask = /^Umask:\s*(\d+)/m.exec(readProcFile("/proc/self/status"))?.[1] ?? "22";
+  return RECORD_MODE & ~parseInt(umask, 8);
+}
+
+export function noteMode(record: Descriptor, mode: number): void {
+  const text = textOf(record);
+  const line = `Last known mode: ${mode.toString(8).padStart(3, "0")}\n`;
+  if (text.endsWith(line)) return;
+  try {
+    using file = Descriptor.open(record.path, Open.WRONLY);
+    file.writeAt(new TextEncoder().encode(line), NOTED_MODE.exec(text)?.index ?? text.length);
+  } catch {
+    // The mode may forbid writes. Without the note, this machine's mode takes precedence at its next start.
+  }
+}
+
+function textOf(record: Descriptor): string {
+  try {
+    return readProcFile(record.path);
+  } catch {
+    return "";
   }
 }
 

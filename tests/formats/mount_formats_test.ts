@@ -2,6 +2,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { ownerId } from "../../core/base/names/mount_owner.ts";
+import { saveAccess } from "../../core/group/mounts/access_table.ts";
 import { saveLeases } from "../../core/group/mounts/lease_table.ts";
 import { encodeRecord, saveRecords } from "../../core/group/mounts/record_table.ts";
 import { encodeRequest } from "../../core/node/calls/peer_calls.ts";
@@ -38,11 +39,14 @@ const DIRECTORY_CALLS: typeof CALLS = {
   renew: [{ owner: OWNED.owner, ...REPORT }, null],
 };
 
+const ACCESS = { path: "/srv/data.db", mode: 0o640, uid: 1000, gid: 100 };
+const ACCESS_CALLS: typeof CALLS = { access: [{ ...OWNED, access: ACCESS }, ACCESS] };
+
 async function exchange(method: string, body: Uint8Array, type = "application/vnd.walraft.mount") {
   const peerCalls: string[] = [];
   const atLeader = (name: string, fields: never, timeoutMs: number): unknown => {
     peerCalls.push(`${name} ${encodeRequest(fields, timeoutMs, true).toHex()}`);
-    return (CALLS[method] ?? DIRECTORY_CALLS[method])![1];
+    return (CALLS[method] ?? DIRECTORY_CALLS[method] ?? ACCESS_CALLS[method])![1];
   };
   const calls = mountCalls(
     { calls: { atLeader }, ticker: { watch() {} }, options: { clock: { nowMs: () => 0 } } } as never,
@@ -82,6 +86,22 @@ Deno.test("the formats of mounts with --files match v13/mount_record.json", asyn
     formats[method] = await exchange(method, encodeMessage({ ...fields, timeoutMs: 900 })[0]!);
   }
   deepEqual(formats, JSON.parse(Deno.readTextFileSync(new URL("v13/mount_record.json", import.meta.url))));
+});
+
+Deno.test("the formats of a named database's mode match v13/mount_access.json", async () => {
+  const [create, insert] = saveAccess("shop", ACCESS);
+  equal(create!.sql.split(" ")[5], TRANSIENT_TABLES.mountAccess);
+  const call = (fields: object) => exchange("access", encodeMessage({ ...fields, timeoutMs: 900 })[0]!);
+  const formats = {
+    table: create!.sql.replace(/\s+/g, " "),
+    row: insert!.parameters,
+    read: await call(OWNED),
+    write: await call(ACCESS_CALLS.access![0]),
+  };
+  deepEqual(formats, JSON.parse(Deno.readTextFileSync(new URL("v13/mount_access.json", import.meta.url))));
+  for (const wrong of [{ mode: 0o4755 }, { uid: -1 }, { path: 1 }, { path: "x".repeat(5_000) }]) {
+    equal((await call({ ...OWNED, access: { ...ACCESS, ...wrong } })).status, 400);
+  }
 });
 
 Deno.test("a malformed mount call is rejected", async () => {

@@ -128,6 +128,8 @@ export class FakeNodeService implements NodeService {
   acquireMount = noMounts;
   renewMount = noMounts;
   recordMount = noMounts;
+  accessMount = noMounts;
+  describeMounts = () => this.#respond(() => []);
   releaseMount = noMounts;
   fenceMount = noMounts;
   readMount = noMounts;

@@ -71,6 +71,10 @@ export class MemoryMounts implements Mounts {
     return this.#begin("record");
   }
 
+  accessMount() {
+    return Promise.resolve(null);
+  }
+
   releaseMount() {
     return this.#begin("release");
   }

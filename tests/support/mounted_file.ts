@@ -2,7 +2,7 @@
 import { ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
-import { databasesIn } from "../../core/group/mounts/record_table.ts";
+import { databasesIn } from "../../core/base/names/mount_options_text.ts";
 import { pageSizeOf } from "../../core/pages/database_header.ts";
 import type {
   MountCommitPart,
@@ -49,6 +49,7 @@ export function mountsOf(cluster: NodeCluster, id?: number): Mounts {
     acquireMount: (...given) => cluster.finish(node().acquireMount(...given)),
     renewMount: (...given) => cluster.finish(node().renewMount(...given)),
     recordMount: (...given) => cluster.finish(node().recordMount(...given)),
+    accessMount: (...given) => cluster.finish(node().accessMount(...given)),
     releaseMount: (...given) => cluster.finish(node().releaseMount(...given)),
     fenceMount: (...given) => cluster.finish(node().fenceMount(...given)),
     readMount: (...given) => cluster.finish(node().readMount(...given)),

@@ -6,6 +6,11 @@ interface DirectoryOptions {
   readonly named: readonly { readonly path: string; readonly database: string }[];
 }
 
+/** Returns the files' database, and then the named databases. */
+export function databasesIn({ database, named }: Omit<DirectoryOptions, "excludes">): string[] {
+  return [database, ...named.map((each) => each.database)];
+}
+
 export function mountOptionsText({ database, excludes, named }: DirectoryOptions): string {
   return [
     ...named.map((each) => `--replicate ${shellWord(`${each.path}=${each.database}`)}`).sort(),

@@ -6,6 +6,7 @@ import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
 import type {
+  FileAccess,
   MountCommitPart,
   MountedState,
   MountLease,
@@ -17,6 +18,7 @@ import type {
 } from "../../service/mounts.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { MountOwners } from "../writes/write_fence.ts";
+import { saveAccess } from "./access_table.ts";
 import { acquire, checkRequest } from "./acquisition.ts";
 import { type Lease, Leases } from "./leases.ts";
 import { LockedDatabase } from "./locked_database.ts";
@@ -24,9 +26,11 @@ import type { MountDeps } from "./mount_deps.ts";
 import type { LeasedDatabase } from "./leased_database.ts";
 import { checkRecord } from "./record_checks.ts";
 import { Records } from "./records.ts";
+import { StoredMounts } from "./stored_mounts.ts";
 
 /** The leader's side of `Mounts`. On other nodes, every call fails with `not_leader`. */
 export class MountService implements MountOwners {
+  readonly stored: StoredMounts;
   readonly #deps: MountDeps;
   readonly #records: Records;
   /** Set while this node leads. */
@@ -37,6 +41,7 @@ export class MountService implements MountOwners {
   constructor(deps: MountDeps) {
     this.#deps = deps;
     this.#records = new Records(deps);
+    this.stored = new StoredMounts(deps);
   }
 
   onRole(isLeader: boolean): void {
@@ -102,6 +107,20 @@ export class MountService implements MountOwners {
       if (statements.length === 0) return await this.#renew(leases, lease, deadlineMs);
       await leases.writeFor(lease, statements, deadlineMs);
       this.#deps.events.event("mount_recorded", { holder: lease.holder, databases: databasesOf(owner) });
+    });
+  }
+
+  access(
+    owner: string,
+    database: string,
+    access: FileAccess | undefined,
+    deadlineMs: Milliseconds,
+  ): Promise<FileAccess | null> {
+    return this.#withLease(owner, deadlineMs, async (lease, leases) => {
+      databaseIn(lease, database);
+      if (access === undefined) return await this.stored.accessOf(database, deadlineMs) ?? null;
+      await leases.writeFor(lease, saveAccess(database, access), deadlineMs);
+      return access;
     });
   }
 

@@ -1,9 +1,9 @@
 /** Validates a mount's record, and explains why a mount differs from the stored one. */
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { mountOptionsText } from "../../base/names/mount_options_text.ts";
+import { databasesIn, mountOptionsText } from "../../base/names/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
-import { databasesIn, encodeRecord } from "./record_table.ts";
+import { encodeRecord } from "./record_table.ts";
 
 /** @throws NodeError `bad_request` unless the record names exactly these databases */
 export function checkRecord(record: MountRecord, names: readonly string[]): void {

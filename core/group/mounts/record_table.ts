@@ -14,9 +14,9 @@ export type RecordRow = readonly [database: string, record: string];
 
 export const SELECT_RECORDS = `SELECT database, record FROM ${RECORD_TABLE}`;
 
-/** Returns the files' database, and then the named databases. */
-export function databasesIn({ database, named }: MountRecord): string[] {
-  return [database, ...named.map((each) => each.database)];
+export function selectRecordsOf(databases: readonly string[]): Statement {
+  const sql = `${SELECT_RECORDS} WHERE database IN (SELECT value FROM json_each(?))`;
+  return { sql, parameters: [JSON.stringify(databases)] };
 }
 
 /** Returns JSON that is the same for equivalent records. */

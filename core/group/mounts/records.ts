@@ -1,19 +1,13 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
+import { databasesIn } from "../../base/names/mount_options_text.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { MountRecord, MountRequest } from "../../service/mounts.ts";
 import type { Statement } from "../../sql/values.ts";
 import { SettingsReader } from "../settings_reader.ts";
 import type { MountDeps } from "./mount_deps.ts";
 import { differsFromRecord } from "./record_checks.ts";
-import {
-  databasesIn,
-  deleteRecords,
-  encodeRecord,
-  type RecordRow,
-  saveRecords,
-  SELECT_RECORDS,
-} from "./record_table.ts";
+import { deleteRecords, encodeRecord, type RecordRow, saveRecords, SELECT_RECORDS } from "./record_table.ts";
 
 /** The number of rows in one write to an upload, which bounds its size. */
 const ROWS_PER_WRITE = 100;

@@ -286,6 +286,7 @@ const READS: ReadonlySet<PeerMethod> = new Set([
   "fleet_describe_moved",
   "mount_renew",
   "mount_record",
+  "mount_access",
   "mount_fence",
   "mount_read",
   "mount_list",

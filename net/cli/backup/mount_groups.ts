@@ -1,7 +1,8 @@
 /** Finds the databases that belong to one mount, and are therefore consistent only at one log index. */
+import { databasesIn } from "../../../core/base/names/mount_options_text.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { timeText } from "../../../core/base/text/time_text.ts";
-import { databasesIn, SELECT_RECORDS } from "../../../core/group/mounts/record_table.ts";
+import { SELECT_RECORDS } from "../../../core/group/mounts/record_table.ts";
 import type { MountRecord } from "../../../core/service/mounts.ts";
 import { type BackupOptions, type Client, type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";

@@ -1,5 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import type { MountedState, MountLease, Mounts } from "../../../core/service/mounts.ts";
+import type { FileAccess, MountedState, MountLease, Mounts } from "../../../core/service/mounts.ts";
 import { isClusterUrl } from "../../common/fleet_names.ts";
 import { RemoteCluster } from "./remote_cluster.ts";
 import type { Credentials } from "./remote_node.ts";
@@ -38,6 +38,10 @@ export function connectMounts(options: MountConnectionOptions): Mounts & { close
       void await cluster.call("renew", { owner, ...report }, timeoutMs),
     recordMount: async (owner, record, timeoutMs) =>
       void await cluster.call("record", { owner, record }, timeoutMs),
+    accessMount: async (owner, database, access, timeoutMs) =>
+      (await cluster.call("access", { owner, database, access }, timeoutMs)).fields.access as
+        | FileAccess
+        | null,
     releaseMount: async (owner, timeoutMs) => void await cluster.call("release", { owner }, timeoutMs),
     fenceMount: async (owner, database, timeoutMs) =>
       (await cluster.call("fence", { owner, database }, timeoutMs)).fields as unknown as MountedState,

@@ -52,6 +52,8 @@ export class RemoteCluster {
       pages,
     );
     const { result, clusterId, leads } = await node.call(method, body, this.#clusterId, timeoutMs);
+    // A mount works without this method, so it must not wait for a node that has it, or avoid one that does not.
+    if (method === "access" && result instanceof NodeError && result.code === "not_found") throw result;
     this.#clusterId ??= clusterId;
     const isMember = clusterId !== undefined && clusterId === this.#clusterId;
     if (isMember) {

@@ -23,6 +23,8 @@ export interface Replica {
   readonly database: MountedDatabase;
   /** The local file that stores the owner and mode of the database and its side files. */
   readonly access: Descriptor;
+  /** Resolves when the cluster has the owner and mode of `access`. It never rejects. */
+  readonly onAccessChange?: () => Promise<void>;
   /** Writes to the mount's log. */
   readonly report: (message: string) => void;
 }
@@ -54,6 +56,7 @@ export class ReplicatedName {
   reveal({ uid, gid }: Caller, mode: number): void {
     const owner = libc.geteuid() === 0 && uid !== 0 ? { uid, gid } : {};
     changeAccess(this.replica.access, { ...owner, mode: mode & 0o777 });
+    void this.replica.onAccessChange?.();
     this.isHiddenWhileEmpty = false;
   }
 
@@ -138,8 +141,12 @@ export class ReplicatedInode implements Inode, OpenFile {
   }
 
   change(changes: AttributeChanges, _file: OpenFile | undefined, origin: Origin): MaybePromise<void> {
-    if (this.name.side === undefined) changeAccess(this.name.replica.access, changes);
+    const { side, replica } = this.name;
+    if (side === undefined) changeAccess(replica.access, changes);
     if (changes.size !== undefined) return this.truncate(changes.size, origin);
+    if (side === undefined && (changes.mode ?? changes.uid ?? changes.gid) !== undefined) {
+      return replica.onAccessChange?.();
+    }
   }
 
   open(): OpenFile {

@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { asTimeoutIfSlow } from "../../../core/base/failures/slow_leader.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-import type { MountRecord, MountRequest } from "../../../core/service/mounts.ts";
+import type { FileAccess, MountRecord, MountRequest } from "../../../core/service/mounts.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import {
   CLUSTER_HEADER,
@@ -34,6 +34,11 @@ const isRecord = (value: unknown): value is MountRecord => {
   const { database, excludes, named } = Object(value);
   return isText(database) && Array.isArray(excludes) && excludes.every(isText) && Array.isArray(named) &&
     named.every((each) => isText(each?.path) && isText(each.database));
+};
+const isAccess = (value: unknown): value is FileAccess => {
+  const { path, mode, uid, gid } = Object(value);
+  return isText(path) && path.length <= LIMITS.mountPathBytesMax && isCounts([mode, uid, gid]) &&
+    mode <= 0o777;
 };
 const optional = <T>(test: Test<T>) => (value: unknown): value is T | undefined =>
   value === undefined || test(value);
@@ -69,6 +74,10 @@ const HANDLERS: Readonly<Record<MountMethod, Handler>> = {
     const { owner, record } = pick(message, { ...OWNER, record: isRecord });
     await node.recordMount(owner, record, timeoutMs);
     return encodeMessage({});
+  },
+  async access(node, message, timeoutMs) {
+    const { owner, database, access } = pick(message, { ...DATABASE, access: optional(isAccess) });
+    return encodeMessage({ access: await node.accessMount(owner, database, access, timeoutMs) });
   },
   async renew(node, message, timeoutMs) {
     const { owner, ...report } = pick(message, { ...OWNER, ...REPORT });

@@ -274,6 +274,8 @@ const CALLS: {
     "schema",
     (node) => node.recordMount(OWNED.owner, { database: "shop", excludes: [], named: [] }, 1_000),
   ],
+  accessMount: ["schema", (node) => node.accessMount(OWNED.owner, "shop", undefined, 1_000)],
+  describeMounts: ["nothing", (node) => node.describeMounts([], 1_000)],
   releaseMount: ["schema", (node) => node.releaseMount(OWNED.owner, 1_000)],
   fenceMount: ["schema", (node) => node.fenceMount(OWNED.owner, "shop", 1_000)],
   readMount: ["schema", (node) => node.readMount({ ...OWNED, first: 1, count: 1 }, 1_000)],

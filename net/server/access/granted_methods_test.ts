@@ -56,6 +56,7 @@ function open(principal: Principal, methods: SpyMethods = {}) {
     listDatabases: (_level, range = {}) => Promise.resolve(inRange(NAMES.map((name) => ({ name })), range)),
     listMoved: ({ limit } = {}) => Promise.resolve(NAMES.slice(0, limit)),
     describeMoved: ({ limit } = {}) => Promise.resolve(NAMES.slice(0, limit).map((name) => ({ name }))),
+    describeMounts: () => Promise.resolve([]),
     cluster: () =>
       Promise.resolve({
         id: 1,
@@ -94,6 +95,7 @@ async function allowed(action: (fixture: ReturnType<typeof open>) => unknown): P
 const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[], given: unknown[]])[] = [
   [ALL, ["fleetView"], []],
   [PROGRAMS, ["describeMoved"], []],
+  [PROGRAMS, ["describeMounts"], [[]]],
   [PROGRAMS, ["cluster", "traffic", "listDatabases", "listMoved", "clusterStatistics", "readSpooled"], []],
   [`${WATCHERS} call user`, ["locate"], ["shop"]],
   [`${WATCHERS} call`, ["describeDatabase"], ["shop"]],
@@ -119,7 +121,7 @@ const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[]
     asOf: {},
   }]],
   [OWNERS, ["acquireMount"], [{ databases: [{ name: "shop" }] }]],
-  [OWNERS, ["renewMount", "recordMount", "releaseMount", "fenceMount"], ["1.a:shop"]],
+  [OWNERS, ["renewMount", "recordMount", "accessMount", "releaseMount", "fenceMount"], ["1.a:shop"]],
   [OWNERS, ["readMount", "commitMount"], [{ owner: "1.a:shop" }]],
   [ADMINS, ["acquireMount"], [{ databases: [{ name: "shop" }, { name: "unlisted" }] }]],
   [ADMINS, ["commitMount"], [{ owner: "1.a:shop,unlisted", database: "shop" }]],

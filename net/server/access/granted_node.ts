@@ -1,3 +1,4 @@
+import { databasesIn } from "../../../core/base/names/mount_options_text.ts";
 import { parseCall } from "../../../core/sql_text/call_statement.ts";
 import { hasDqliteSetting, type SqlWithOptions } from "../../../core/sql_text/statement_options.ts";
 import type { Caller } from "../../../core/base/caller.ts";
@@ -81,6 +82,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   fleetView: "token",
   listMoved: "token",
   describeMoved: "token",
+  describeMounts: "token",
   locate: "name",
   // The override requires the admin role for all steps but one.
   fleetStep: "token",
@@ -123,6 +125,7 @@ const NEEDS: { readonly [K in keyof NodeService]: Need } = {
   acquireMount: "mount",
   renewMount: "mount",
   recordMount: "mount",
+  accessMount: "mount",
   releaseMount: "mount",
   fenceMount: "mount",
   readMount: "mount",
@@ -193,6 +196,16 @@ const OVERRIDES: {
   async describeMoved(client, range = {}) {
     const moved = await client.node.describeMoved({ ...range, limit: undefined });
     return moved.filter(({ name }) => client.knows(name)).slice(0, range.limit);
+  },
+  /** A record names other databases. A client that may mount this one would learn their names from an error. */
+  async describeMounts(client, names, timeoutMs) {
+    const found = await client.node.describeMounts(names.filter((name) => client.sees(name)), timeoutMs);
+    return found.map((each) => {
+      const { name, isMarked, record } = each;
+      if (may(client.principal, "schema", name)) return each;
+      const isVisible = record !== undefined && databasesIn(record).every((other) => client.sees(other));
+      return { name, isMarked, ...isVisible && { record } };
+    });
   },
   async cluster(client) {
     const { refusedStatements = [], mounts = [], archive, problems, ...status } = await client.node.cluster();

@@ -301,6 +301,23 @@ const MountReport = {
   set_aside: z.int().optional(),
 };
 
+export const MountList = z.strictObject({
+  databases: z.array(z.strictObject({
+    name: z.string(),
+    /** Whether the database rejects SQL writes even while it is not mounted. */
+    externally_written: z.boolean(),
+    /** Present if a rollback created the database to keep the previous state. */
+    undone: z.literal(true).optional(),
+    /** The options of a mount with `--files`. Omitted if they name a database that the token may not know. */
+    record: z.strictObject({
+      database: z.string(),
+      named: z.array(z.strictObject({ path: z.string(), database: z.string() })),
+    }).optional(),
+    /** The file on the last owner, if the database is named and the token may mount it. */
+    file: z.strictObject({ path: z.string(), mode: Count, uid: Count, gid: Count }).optional(),
+  })),
+});
+
 export const Member = z.strictObject({
   id: z.int(),
   /** The node's `--node-name`, or else the name on its `--raft-tls` certificate. Absent if it has neither. */
@@ -649,6 +666,7 @@ export const RESPONSE_SCHEMAS = {
   FleetOptions,
   FleetView,
   MovedList,
+  MountList,
   Location,
   TakeoverAnswer,
   CreateTokenAnswer,

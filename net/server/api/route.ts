@@ -44,6 +44,7 @@ export type RouteId =
   | "subscribe"
   | "cluster"
   | "traffic"
+  | "list_mounts"
   | "add_member"
   | "change_member"
   | "remove_member"

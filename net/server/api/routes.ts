@@ -456,6 +456,18 @@ export const ROUTES: readonly Route[] = [
     errors: [],
   },
   {
+    id: "list_mounts",
+    method: "GET",
+    path: "/v1/cluster/mounts",
+    needs: "token",
+    summary:
+      "Find the databases of running and stopped mounts on one page of the database list (experimental)",
+    query: "MountsQuery",
+    status: 200,
+    response: "MountList",
+    errors: [...LEADER],
+  },
+  {
     id: "add_member",
     method: "POST",
     path: "/v1/cluster/members",

@@ -396,6 +396,8 @@ export const ListQuery = LevelQuery.extend({
 });
 export const FleetQuery = LevelQuery.extend({});
 export const MovedQuery = ListQuery.omit({ level: true });
+/** The limit applies to the databases that are examined, each of which may need a read. */
+export const MountsQuery = MovedQuery.extend({ limit: z.int().min(1).max(1_000).default(1_000) });
 /** The query parameters that stay strings even if they consist only of digits. */
 export const STRING_QUERY_PARAMETERS: ReadonlySet<string> = new Set(["prefix", "after", "consumer"]);
 export const BackupFailureQuery = z.strictObject({ id: z.string().regex(/^[1-9]\d{0,15}-\d{1,16}$/) });
@@ -479,6 +481,7 @@ export const QUERY_SCHEMAS = {
   ListQuery,
   FleetQuery,
   MovedQuery,
+  MountsQuery,
   BackupQuery,
   BackupFailureQuery,
   CallQuery,

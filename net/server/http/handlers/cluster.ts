@@ -1,4 +1,5 @@
 import type { Milliseconds, Unsigned64 } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type {
   ArchiveStatus,
   CallSeries,
@@ -12,6 +13,7 @@ import {
   AddMemberRequestBody,
   ChangeMemberRequestBody,
   IndexRangeRequestBody,
+  MountsQuery,
   TakeoverRequestBody,
   TransferRequestBody,
 } from "../../api/schemas.ts";
@@ -73,6 +75,21 @@ export async function traffic(exchange: Exchange): Promise<HttpResponse> {
       silent_members: [...unreachable],
     } satisfies ResponseBody<"Traffic">,
   );
+}
+
+/** `GET /v1/cluster/mounts` */
+export async function listMounts(exchange: Exchange): Promise<HttpResponse> {
+  const listed = await exchange.node.listDatabases("linearizable", exchange.query(MountsQuery));
+  const found = await exchange.node.describeMounts(listed.map(({ name }) => name), LIMITS.requestMsDefault);
+  const undone = new Set(listed.filter(({ isUndone }) => isUndone).map(({ name }) => name));
+  const databases = found.map(({ name, isMarked, record, access }) => ({
+    name,
+    externally_written: isMarked,
+    undone: undone.has(name) ? true as const : undefined,
+    record: record && { database: record.database, named: [...record.named] },
+    file: access,
+  }));
+  return exchange.respond(200, { databases } satisfies ResponseBody<"MountList">);
 }
 
 /** `POST /v1/cluster/members` */

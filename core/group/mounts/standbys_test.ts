@@ -41,13 +41,15 @@ Deno.test("status and the metrics show the standbys, their reports and a reached
       { holder: "web2", waitedMs: 0, position: 7, setAside: 0 },
     ]);
     const status = formatStatus(await client.cluster(), [], undefined);
-    const owner =
-      "is mounted by web1: files at version 9, 1 file in .walraft/set-aside\n  standby: web2: files at version 7";
-    const quota = "  Its size quota recently rejected a commit; see walraft quota";
-    ok(
-      status.endsWith(`files ${owner}\n${quota}\nmain is mounted by old1\n  standby: old2\nshop ${owner}\n`),
-      status,
-    );
+    const mounts = `
+files is mounted by web1: files at version 9, 1 file in .walraft/set-aside
+  standby: web2: files at version 7, 2 versions behind
+  databases: files, shop
+  Its size quota recently rejected a commit; see walraft quota
+main is mounted by old1
+  standby: old2: current
+`;
+    ok(status.endsWith(mounts), status);
     const metrics = await (await fixture.fetch(1, "/metrics", { method: "GET", headers: {} })).text();
     match(metrics, /^walraft_mount_standby_seconds\{database="main",standby="old2"\} 0$/m);
     match(metrics, /^walraft_mount_files_position\{database="shop",role="standby",mount="web2"\} 7$/m);

@@ -1,3 +1,4 @@
+import { describeMountActivity } from "../../client/cluster/mount_report.ts";
 import type { Activity, CancelOutcome } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
@@ -76,8 +77,8 @@ export function formatActivity({ entries, silentMembers }: Activity, columns: nu
   const rows = entries.map((entry) => [
     entry.id,
     `${(entry.ms / 1_000).toFixed(1)} s`,
-    entry.kind,
-    describeState(entry),
+    describeMountActivity(entry) === undefined ? entry.kind : "mount",
+    describeMountActivity(entry) ?? describeState(entry),
     entry.tokenId ?? "-",
     visible(entry.sql),
   ]);

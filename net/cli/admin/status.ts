@@ -1,6 +1,7 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { timeText } from "../../../core/base/text/time_text.ts";
 import type { ArchiveInfo, Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
+import { groupMounts, type Mount } from "../../client/cluster/mount_report.ts";
 import { diskWarnings } from "../../client/cluster/disk_report.ts";
 import {
   ASK_MS_MAX,
@@ -16,7 +17,7 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 import { type DiskStatus, formatDisks, readDisks } from "./disk_status.ts";
-import { formatMounts } from "./mount_status.ts";
+import { formatMounts, readMounts } from "./mount_status.ts";
 
 /** The maximum number of databases listed. More would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
@@ -68,6 +69,7 @@ export function formatStatus(
   databases: readonly DatabaseInfo[] | string,
   columns: number | undefined,
   trouble: readonly string[] = [],
+  mounts: readonly Mount[] = groupMounts(cluster.mounts ?? [], []),
 ): string {
   const leader = cluster.leaderId === undefined ? "none" : describeNode(cluster, cluster.leaderId);
   const hasNames = cluster.members.some(({ name }) => name !== undefined);
@@ -110,8 +112,8 @@ export function formatStatus(
   const more = shown.length === databases.length
     ? ""
     : "and more: narrow the list with walraft status --prefix TEXT\n";
-  const mounts = formatMounts(cluster.mounts ?? []);
-  return `${head}${members}\n${formatDatabases(shown, columns)}${more}${mounts && `\n${mounts}`}`;
+  const mountText = formatMounts(mounts);
+  return `${head}${members}\n${formatDatabases(shown, columns)}${more}${mountText && `\n${mountText}`}`;
 }
 
 /** Formats the status as JSON. If the databases could not be listed, `databases` is null and `databases_error` says why. */
@@ -120,6 +122,7 @@ function statusJson(
   databases: readonly DatabaseInfo[] | string,
   trouble: readonly string[],
   traffic: DiskStatus | undefined,
+  mounts: readonly Mount[],
 ): string {
   const isListed = typeof databases !== "string";
   return formatJson({
@@ -128,6 +131,7 @@ function statusJson(
     databases: isListed ? databases.slice(0, SHOWN_MAX) : null,
     databasesError: isListed ? null : databases,
     truncated: isListed && databases.length > SHOWN_MAX,
+    ...mounts.length > 0 && { mounts },
     ...traffic &&
       {
         disks: traffic.members.map(({ id, freeBytes, disk }) => ({ id, freeBytes, ...disk })),
@@ -262,12 +266,15 @@ export async function runStatus(
   // leader.
   if (!hasLeader && typeof databases === "string") trouble.unshift(databases);
   const shown = hasLeader || typeof databases !== "string" ? databases : "no leader is known";
+  const mounts = hasLeader && typeof databases !== "string"
+    ? await readMounts(client, cluster, options.prefix, { output, signal })
+    : groupMounts(cluster.mounts ?? [], []);
   const traffic = options.disk ? await readDisks(client, signal) : undefined;
   for (const warning of diskWarnings(traffic?.members ?? [])) trouble.push(warning);
   output.stdout(
     options.json
-      ? statusJson(cluster, shown, trouble, traffic)
-      : formatStatus(cluster, shown, output.columns, trouble),
+      ? statusJson(cluster, shown, trouble, traffic, mounts)
+      : formatStatus(cluster, shown, output.columns, trouble, mounts),
   );
   if (traffic !== undefined && !options.json) output.stdout(`\n${formatDisks(traffic, output.columns)}`);
   for (const warning of diskWarnings((await disks)?.members ?? [])) output.stderr(`warning: ${warning}\n`);

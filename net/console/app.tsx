@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useContext, useEffect, useMemo, useState } from "preact/hooks";
 import type { Client, Me } from "../client/mod.ts";
 import { AccessView } from "./access/access_view.tsx";
@@ -15,6 +16,8 @@ import { describePointInTime } from "./frame/point_in_time.ts";
 import { PointInTimeField } from "./frame/point_in_time_field.tsx";
 import { TopBar } from "./frame/top_bar.tsx";
 import { useDatabases } from "./frame/use_databases.ts";
+import { MountNote } from "./mounts/mount_notes.tsx";
+import { MountContext, useMountOf } from "./mounts/use_mount.ts";
 import { MessageList } from "./parts/message_list.tsx";
 import { showError } from "./parts/messages.ts";
 import { go, type Place, usePlace, type ViewName, VIEWS } from "./place.ts";
@@ -167,7 +170,7 @@ function Console({ client, onLeave }: ConsoleProps) {
       <FleetNotes client={client} place={{ ...place, view, database }} />
       <ConnectionNote />
       {asOf === undefined ? null : <PastNote asOf={asOf} onBack={() => setPointInTime(undefined)} />}
-      <main>
+      <ViewFrame client={client} database={database} hasNote={view !== "cluster" && view !== "statements"}>
         {/* If no database exists yet, views write to "main". Using "main" as the key preserves the view's state when that database is created. */}
         <View
           key={database ?? "main"}
@@ -175,11 +178,26 @@ function Console({ client, onLeave }: ConsoleProps) {
           onDatabasesChanged={reload}
           onPointInTimeChanged={setPointInTime}
         />
-      </main>
+      </ViewFrame>
       {isCreating
         ? <CreateDialog client={client} onCreated={created} onClose={() => setIsCreating(false)} />
         : null}
     </div>
+  );
+}
+
+interface ViewFrameProps extends Pick<ViewProps, "client" | "database"> {
+  readonly hasNote: boolean;
+  readonly children: ComponentChildren;
+}
+
+/** Holds the view, and provides the selected database's mount to it. */
+function ViewFrame({ client, database, hasNote, children }: ViewFrameProps) {
+  return (
+    <MountContext.Provider value={useMountOf(client, database)}>
+      {hasNote && database !== undefined ? <MountNote database={database} /> : null}
+      <main>{children}</main>
+    </MountContext.Provider>
   );
 }
 

@@ -3,6 +3,7 @@ import "./console/cluster_view.ts";
 import "./console/code_view.ts";
 import "./console/data_editing.ts";
 import "./console/data_view.ts";
+import "./console/mounts.ts";
 import "./console/network.ts";
 import "./console/sql_view.ts";
 import "./console/statements_view.ts";

@@ -3,6 +3,8 @@ import type { Client } from "../../client/mod.ts";
 import type { ClusterWatch } from "../cluster/cluster_watch.ts";
 import { useWatch } from "../cluster/use_watched.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
+import { PartWarning } from "../mounts/mount_notes.tsx";
+import { useMount } from "../mounts/use_mount.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report, showError } from "../parts/messages.ts";
 import { go } from "../place.ts";
@@ -14,6 +16,7 @@ export function BackupPanel(props: ViewProps) {
   const { client, database, asOf, me, onDatabasesChanged } = props;
   const [open, setOpen] = useState<"upload" | "drop">();
   const watch = useWatch();
+  const isMounted = useMount().owner !== undefined;
   const close = () => setOpen(undefined);
   const mayChange = asOf === undefined;
   const mayUpload = mayChange && (me.role === "admin" || me.grants.some(({ right }) => right === "schema"));
@@ -44,7 +47,7 @@ export function BackupPanel(props: ViewProps) {
         {mayUpload
           ? <button type="button" onClick={() => setOpen("upload")}>Upload a SQLite file…</button>
           : null}
-        {database === undefined || !mayChange || !hasPermission(me, "schema", database)
+        {database === undefined || !mayChange || isMounted || !hasPermission(me, "schema", database)
           ? null
           : <button type="button" class="risky" onClick={() => setOpen("drop")}>Drop {database}…</button>}
       </div>
@@ -95,6 +98,7 @@ function DropDialog({ client, database, onDropped, onClose }: DropDialogProps) {
       <p>
         Its tables and rows are deleted on all nodes. They can be recovered only from a backup or the archive.
       </p>
+      <PartWarning database={database} mount={useMount()} />
     </ConfirmDialog>
   );
 }

@@ -1,5 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useWatch } from "../cluster/use_watched.ts";
+import { PartWarning } from "../mounts/mount_notes.tsx";
+import { useMountOf } from "../mounts/use_mount.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatBytes } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
@@ -20,6 +22,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
   const [name, setName] = useState("");
   const [share, setShare] = useState<number>();
   const exists = useExists(client, name);
+  const mount = useMountOf(client, exists ? name : undefined);
   const watch = useWatch();
   const end = useRef(new AbortController());
   useEffect(() => () => end.current.abort(), []);
@@ -72,9 +75,12 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
         {...(database === undefined ? {} : { placeholder: database })}
         onChange={setName}
       />
-      {exists
+      {mount.owner !== undefined
+        ? <p class="warn">{mount.owner} has mounted {name}. Stop that mount first, or choose another name.</p>
+        : exists
         ? <p class="warn">Database {name} already exists. All of its data will be replaced on all nodes.</p>
         : null}
+      <PartWarning database={name} mount={mount} />
       {share === undefined || file === undefined ? null : <Progress share={share} bytes={file.size} />}
     </ConfirmDialog>
   );

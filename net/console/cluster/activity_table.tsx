@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { describeMountActivity } from "../../client/cluster/mount_report.ts";
 import type { ActivityEntry, CancelOutcome } from "../../client/mod.ts";
 import { formatBytes, formatDuration } from "../parts/format.ts";
 import { report, showError } from "../parts/messages.ts";
@@ -93,13 +94,14 @@ interface RunningRowProps {
 }
 
 function RunningRow({ running: { database, entry }, isWide, onEnd }: RunningRowProps) {
+  const mountState = describeMountActivity(entry);
   return (
     <tr>
       <td class="number">{formatDuration(entry.ms)}</td>
       <td>
-        {KINDS[entry.kind]}
+        {mountState === undefined ? KINDS[entry.kind] : "mount"}
         {isWide ? ` in ${database}` : ""}
-        <small>{entry.id}, {describeState(entry)}</small>
+        <small>{entry.id}, {mountState ?? describeState(entry)}</small>
       </td>
       <td class="statement">
         <code title={entry.sql}>{entry.sql}</code>

@@ -1,3 +1,4 @@
+import { MountsTable } from "../mounts/mounts_table.tsx";
 import type { ViewProps } from "../session.ts";
 import { StatementSummary } from "../statements/statements_view.tsx";
 import { ActivityTable } from "./activity_table.tsx";
@@ -24,6 +25,7 @@ export function ClusterView(props: ViewProps) {
         traffic={response.traffic}
         hasDisks={me.role !== "client"}
       />
+      <MountsTable client={client} />
       {me.role === "client" ? null : <TrafficCharts {...response} />}
       <StatementSummary {...props} />
       <ArchiveState />

@@ -1,5 +1,6 @@
 import { useEffect, useMemo } from "preact/hooks";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { useMount } from "../mounts/use_mount.ts";
 import { useLive } from "../parts/use_live.ts";
 import { hasCallPermission, hasPermission, type ViewProps } from "../session.ts";
 import { useStatistics } from "../statements/use_statistics.ts";
@@ -22,6 +23,8 @@ export function CodeView(props: ViewProps) {
 function CodePanels({ client, database: name, asOf, me, onDatabasesChanged }: ViewProps) {
   const database = useMemo(() => client.database(name ?? "main"), [client, name]);
   const isNow = asOf === undefined;
+  const { rejectsWrites } = useMount();
+  const mayWrite = isNow && !rejectsWrites;
   const modules = useLive(
     (signal) => readModules(listReader(database, asOf, signal)),
     [database, asOf],
@@ -38,11 +41,14 @@ function CodePanels({ client, database: name, asOf, me, onDatabasesChanged }: Vi
       <ModulesPanel
         {...{ database, asOf, modules }}
         statistics={isNow ? statistics.value : undefined}
-        mayDeploy={isNow && hasPermission(me, "schema", database.name)}
-        mayCall={(module) => isNow && hasCallPermission(me, module, database.name)}
+        mayDeploy={mayWrite && hasPermission(me, "schema", database.name)}
+        mayCall={(module) => mayWrite && hasCallPermission(me, module, database.name)}
         needsToken={me.needsToken}
       />
-      <JobsPanel {...{ database, asOf }} mayChange={isNow && hasCallPermission(me, "jobs", database.name)} />
+      <JobsPanel
+        {...{ database, asOf }}
+        mayChange={mayWrite && hasCallPermission(me, "jobs", database.name)}
+      />
     </div>
   );
 }

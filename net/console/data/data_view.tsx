@@ -1,5 +1,6 @@
 import { useMemo } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { useMount } from "../mounts/use_mount.ts";
 import { go, usePlace } from "../place.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
 import { DatabaseOverview } from "./database_overview.tsx";
@@ -12,6 +13,7 @@ import "./data.css";
 
 export function DataView({ client, database: name, asOf, me }: ViewProps) {
   const place = toTablePlace(usePlace().rest);
+  const { rejectsWrites } = useMount();
   const database = useMemo(() => client.database(name ?? "main"), [client, name]);
   const names = useLiveReads(
     { database, asOf },
@@ -34,7 +36,7 @@ export function DataView({ client, database: name, asOf, me }: ViewProps) {
         database={name}
         asOf={asOf}
         tables={names}
-        mayCreate={asOf === undefined && hasPermission(me, "schema", database.name)}
+        mayCreate={asOf === undefined && !rejectsWrites && hasPermission(me, "schema", database.name)}
       />
     );
   }

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { ExportDialog } from "../files/export_dialog.tsx";
 import { ImportDialog } from "../files/import_dialog.tsx";
+import { useMount } from "../mounts/use_mount.ts";
 import { RowsView } from "./rows_view.tsx";
 import { SchemaView } from "./schema_view.tsx";
 import type { TablePlace } from "./table_place.ts";
@@ -21,7 +22,9 @@ export interface TableViewProps {
 
 export function TableView(props: TableViewProps) {
   const { table, place, onPlace } = props;
-  const reason = reasonOf(props);
+  const reason = useMount().rejectsWrites
+    ? "Read-only: only a mount can write to this database"
+    : reasonOf(props);
   const [imports, setImports] = useState(0);
   return (
     <section class="table-view" aria-label={table.name}>

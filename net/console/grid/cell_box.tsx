@@ -6,6 +6,7 @@ import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../parts/format.ts";
 import { useSave } from "../parts/use_save.ts";
 import { saveFile } from "../files/save_file.ts";
+import { useFileNames } from "../mounts/file_names.ts";
 import { type InputWarning, toCopyText, toHex, toTypedText } from "./cell.ts";
 import { imageType } from "./image_type.ts";
 import "./cell_box.css";
@@ -80,6 +81,7 @@ export function CellBox(props: CellBoxProps) {
     };
   }, []);
   usePosition(box, anchor);
+  const toName = useFileNames();
   return (
     <div
       class="cell-box"
@@ -100,7 +102,7 @@ export function CellBox(props: CellBoxProps) {
       </header>
       {value === undefined
         ? <p class="quiet">{error === undefined ? "Loading…" : ""}</p>
-        : <ValueForm {...props} value={value} />}
+        : <ValueForm {...props} value={toName?.(value, name) as SqlValue | undefined ?? value} />}
       {error === undefined ? null : <p role="alert">{error}</p>}
       {readOnlyReason === undefined ? null : <p class="quiet">{readOnlyReason}</p>}
       {props.children}

@@ -1,5 +1,6 @@
 import { Component, type ComponentChildren } from "preact";
-import { type Inputs, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { type Inputs, useEffect, useId, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useFileNames } from "../mounts/file_names.ts";
 import { type Cell, CutValue, toCellText, toCopyText } from "./cell.ts";
 import { type GridPlace, moveBy, ROW_HEIGHT, type Visible, visibleRows } from "./grid_layout.ts";
 import { useWidths } from "./use_widths.ts";
@@ -39,6 +40,19 @@ interface Opened {
 
 /** A virtualized grid that renders only the visible rows. */
 export function Grid(props: GridProps) {
+  const toName = useFileNames();
+  const names = props.columns.map(({ name }) => name);
+  const rows = useMemo(
+    () =>
+      toName === undefined
+        ? props.rows
+        : props.rows.map((row) => row.map((cell, at) => toName(cell, names[at]))),
+    [toName, props.rows, names.join()],
+  );
+  return <CellGrid {...props} rows={rows} />;
+}
+
+function CellGrid(props: GridProps) {
   const { label, columns, rows, begins = [], onSort, onChoose, renderBox } = props;
   const id = useId();
   const scroller = useRef<HTMLDivElement>(null);

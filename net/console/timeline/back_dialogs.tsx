@@ -2,6 +2,8 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { AsOf, Database, RollbackTarget } from "../../client/mod.ts";
+import { PartWarning } from "../mounts/mount_notes.tsx";
+import { useMount } from "../mounts/use_mount.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report, showError } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
@@ -48,6 +50,7 @@ export function RollbackDialog(
         {becomes}. This takes effect immediately for all clients. The current state is kept under another name
         until you drop it.
       </p>
+      <PartWarning database={database.name} mount={useMount()} isRollback={target.to === undefined} />
       {children}
       <TextField
         label="Keep the current state as"
@@ -88,6 +91,7 @@ export function RestoreDialog(
       onClose={onClose}
     >
       <p>{name} reverts to its state at {when}. This takes effect immediately for all clients.</p>
+      <PartWarning database={name} mount={useMount()} />
       {children}
       {!exists ? null : (
         <p>

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import type { DiffValue, RowDiff, TableDiff } from "../../client/mod.ts";
+import { useFileNames } from "../mounts/file_names.ts";
 import { type Cell, CutValue, toCellText } from "../grid/cell.ts";
 import { formatCount, formatNumberOf } from "../parts/format.ts";
 import { showError } from "../parts/messages.ts";
@@ -59,7 +60,7 @@ export function DiffTable({ first, load }: DiffTableProps) {
               </th>)}
             </tr>
           </thead>
-          <tbody>{rows.map((row, at) => <Row key={at} {...row} />)}</tbody>
+          <tbody>{rows.map((row, at) => <Row key={at} {...row} columns={columns} />)}</tbody>
         </table>
       </div>
       {more === 0 ? null : (
@@ -81,7 +82,7 @@ export function DiffTable({ first, load }: DiffTableProps) {
   );
 }
 
-function Row({ change, before, after, differs }: RowDiff) {
+function Row({ change, before, after, differs, columns }: RowDiff & { readonly columns: readonly string[] }) {
   return (
     <tr class={change}>
       <th scope="row" title={change} aria-label={change}>{SIGNS[change]}</th>
@@ -91,22 +92,23 @@ function Row({ change, before, after, differs }: RowDiff) {
             ? (
               <>
                 <del>
-                  <Value value={before?.[at] ?? null} />
+                  <Value value={before?.[at] ?? null} column={columns[at]} />
                 </del>{" "}
                 <ins>
-                  <Value value={value} />
+                  <Value value={value} column={columns[at]} />
                 </ins>
               </>
             )
-            : <Value value={value} />}
+            : <Value value={value} column={columns[at]} />}
         </td>
       ))}
     </tr>
   );
 }
 
-function Value({ value }: { readonly value: DiffValue }) {
-  const { text, kind } = toCellText(toCell(value));
+function Value({ value, column }: { readonly value: DiffValue; readonly column: string | undefined }) {
+  const cell = toCell(value);
+  const { text, kind } = toCellText(useFileNames()?.(cell, column) ?? cell);
   return <span class={`value-${kind}`} title={text}>{text}</span>;
 }
 

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { Database, DatabaseInfo, PastChange } from "../../client/mod.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
+import { useMount } from "../mounts/use_mount.ts";
 import { go, toHash } from "../place.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
 import { type DialogWording, RestoreDialog, RollbackDialog } from "./back_dialogs.tsx";
@@ -145,11 +146,12 @@ function ReturnDialog(
 }
 
 function KeptNote({ keptAs, onUndo }: { readonly keptAs: string; readonly onUndo: () => void }) {
+  const isMounted = useMount().owner !== undefined;
   return (
     <p class="kept" role="status">
       The previous state was saved as database{" "}
       <a href={toHash({ view: "data", database: keptAs, rest: [] })}>{keptAs}</a>.{" "}
-      <button type="button" class="link" onClick={onUndo}>Undo the rollback…</button>
+      {isMounted ? null : <button type="button" class="link" onClick={onUndo}>Undo the rollback…</button>}
     </p>
   );
 }
@@ -168,7 +170,9 @@ function Actions(
   // Point-in-time queries can read from the Raft log, but not from the archive.
   const isInLog = index !== undefined && index >= (info?.historyIndex ?? Infinity);
   const isUserDatabase = name !== SETTINGS_DATABASE;
-  const mayReturn = isUserDatabase && pointInTime !== undefined && hasPermission(me, "schema", name);
+  const isMounted = useMount().owner !== undefined;
+  const mayReturn = isUserDatabase && !isMounted && pointInTime !== undefined &&
+    hasPermission(me, "schema", name);
   const browse = () => {
     onPointInTimeChanged(isPresent ? undefined : index);
     go({ view: "data", database: name, rest: [] });

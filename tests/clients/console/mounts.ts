@@ -1,0 +1,58 @@
+/** Browser tests for the console's view of a mount. */
+import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
+import { CHUNK_BITS, SCHEMA } from "../../../core/mount/directory/stored_format.ts";
+import { connectMounts } from "../../../net/mount/connection/mount_connection.ts";
+import { ProcessCluster } from "../../cluster/process_cluster.ts";
+import { CALL_MS, directoryRequest, mountDirectory } from "../../support/mounted_file.ts";
+import { hasBrowser } from "../console_browser.ts";
+import { sharedBrowser } from "./fixtures.ts";
+
+Deno.test({
+  name: "the console shows a mount as a whole, and offers no write that the mount's databases reject",
+  ignore: !hasBrowser,
+  fn: async () => {
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
+    const { url } = cluster.nodes[0]!;
+    const browser = await sharedBrowser();
+    const mounts = connectMounts({ urls: [url] });
+    const { shop, files } = await mountDirectory(mounts);
+    const polling = setInterval(() => {
+      mounts.renewMount(shop.owner, CALL_MS, { position: 2 }).catch(() => {});
+      mounts.acquireMount({ ...directoryRequest("web2"), position: 2 }, CALL_MS).catch(() => {});
+    }, 500);
+    using stack = new DisposableStack();
+    stack.defer(() => mounts.close());
+    stack.defer(() => clearInterval(polling));
+    await files.commit(`${SCHEMA.join(";")};
+      INSERT INTO files (path, inode, size) VALUES (CAST('<b>é</b>.db' AS BLOB), 1, 512);
+      INSERT INTO chunks (key, data) VALUES (1 << ${CHUNK_BITS}, CAST('SQLite format 3' || char(0) AS BLOB))`);
+
+    const page = await browser.open(`${url}/console/#/cluster/shop`);
+    const show = (hash: string) => page.page.goto(`${url}/console/#/${hash}`);
+    await page.see(
+      /files files\s+shop data.db\s+SQLite databases among its files: <b>é<\/b>.db\s+web1\s+web2 current/,
+    );
+    await show("data/files/files");
+    await page.see("files is mounted by web1, together with shop.");
+    await page.see("<b>é</b>.db");
+    doesNotMatch(await page.text(), /Add row|Import/);
+    equal((await page.page.$$("main b")).length, 0);
+    await show("access/files");
+    await page.see("Download files.db");
+    doesNotMatch(await page.text(), /Drop files/);
+    await show("timeline/files");
+    await page.see("Branch…");
+    doesNotMatch(await page.text(), /undo/i);
+
+    clearInterval(polling);
+    await shop.release();
+    await page.see("files is from a mount, together with shop, and is not mounted now.");
+    await page.click("Undo this change");
+    await page.see(/only part of a mount, which also has shop\.[^]*walraft rollback files --with shop/);
+    await show("data/shop/t");
+    await page.see("Read-only: only a mount can write");
+    await show("cluster/shop");
+    await page.see("Stopped");
+    deepEqual(page.faults, []);
+  },
+});

@@ -24,6 +24,8 @@ the backup is complete, so use set -o pipefail in scripts.
 Tokens, quotas and change feed consumers are saved only by --all with an admin token. In a fleet, --all saves
 the databases of all clusters, and fails if one is unavailable. It saves a mount's databases at one log index.
 
+A backup to a stopped mount's placeholder replaces it, with the database's owner, mode and journal mode.
+
 To recover deleted rows, back up the database with --as-of and restore the file under another name.
 
 This crontab line saves all databases at 3:15 every night, in one directory per day. Cron mails any errors:

@@ -15,6 +15,7 @@ import { findReplaced, FleetRestore } from "./fleet_restore.ts";
 import { RangeChange } from "./index_range.ts";
 import { backUpJointly, describeJointResult } from "./joint_backup.ts";
 import { findMountGroups, type MountGroup, noteRestOfMount } from "./mount_groups.ts";
+import { findLocalPlace } from "./leave_mount.ts";
 import { once } from "./once.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
@@ -67,7 +68,10 @@ export async function runBackup(
     const file = entries === undefined ? path : await pathForName(path, entries, name, ".db", concurrent);
     using bar = new ProgressBar(output, name, asOf === undefined ? present.get(name)?.bytes : undefined);
     const source = begun === undefined ? client.database(name) : { backup: () => begun };
-    const bytes = await saveDatabase(source, file, call, output, (n) => bar.update(n));
+    const local = database === undefined || isStandardOutput(file)
+      ? undefined
+      : await findLocalPlace(name, file, level, context);
+    const bytes = await saveDatabase(source, file, { ...call, local }, output, (n) => bar.update(n));
     if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
     if (!isStandardOutput(file)) {
       await saveRelease(name, file, { level, ...pointInTime }, await inClusterOf(name, context));

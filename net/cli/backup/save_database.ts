@@ -6,6 +6,7 @@ import { standardStreamOf } from "../../common/special_files.ts";
 import { type Output, ReaderGone } from "../terminal/output.ts";
 import { writeChunks } from "./file_stream.ts";
 import { checkNoLeftovers, findLeftover } from "./leftovers.ts";
+import { type LocalPlace, prepareLocalFile } from "./local_file.ts";
 import { checkSqliteHeader, HEADER_BYTES } from "./sqlite_file.ts";
 
 export function isStandardOutput(path: string): boolean {
@@ -20,6 +21,8 @@ export function targetName(path: string): string {
 interface SaveOptions extends BackupOptions {
   /** Whether to overwrite an existing file. */
   readonly replace: boolean;
+  /** Set if the file takes the place of a mounted database. */
+  readonly local?: LocalPlace | undefined;
 }
 
 /**
@@ -29,13 +32,21 @@ interface SaveOptions extends BackupOptions {
 export async function saveDatabase(
   database: { backup(options: BackupOptions): AsyncIterable<Uint8Array> },
   path: string,
-  { replace, ...options }: SaveOptions,
+  { replace, local, ...options }: SaveOptions,
   output: Output,
   onBytes: (bytes: number) => void = () => {},
 ): Promise<number> {
   const chunks = checked(database.backup(options), onBytes);
   return await withTarget(path, async () => {
-    if (!isStandardOutput(path)) return await writeFile(chunks, await placeOf(path, replace));
+    if (!isStandardOutput(path)) {
+      if (local?.record !== undefined) await requireNoLeftover(path);
+      const place = local?.record === undefined ? await placeOf(path, replace) : await Deno.realPath(path);
+      return await writeFile(
+        chunks,
+        place,
+        local && ((partial) => prepareLocalFile(partial, place, local, output)),
+      );
+    }
     if (output.isTerminal) throw new Error("it is a terminal; redirect it to a file or a pipe");
     return await writeToOutput(chunks, output);
   });
@@ -109,14 +120,20 @@ async function writeToOutput(chunks: AsyncIterable<Uint8Array>, output: Output):
 /**
  * Writes a file atomically: it writes a temporary file, syncs it and renames it. The path always holds either
  * the complete new content or the previous content.
+ * @param prepare receives the complete temporary file
  */
-async function writeFile(chunks: AsyncIterable<Uint8Array>, path: string): Promise<number> {
+async function writeFile(
+  chunks: AsyncIterable<Uint8Array>,
+  path: string,
+  prepare?: (partial: string) => Promise<void>,
+): Promise<number> {
   // The name is unique so that concurrent backups do not write to the same file.
   const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
   try {
     using file = await Deno.open(partial, { write: true, createNew: true, mode: 0o600 });
     const bytes = await writeChunks(file, chunks);
     await file.sync();
+    await prepare?.(partial);
     // Keep the replaced file's permissions, so that other users' jobs can still read the backup.
     const replaced = await Deno.stat(path).catch(() => undefined);
     if (typeof replaced?.mode === "number") await Deno.chmod(partial, replaced.mode & 0o666);
@@ -142,15 +159,20 @@ async function syncDirectory(path: string): Promise<void> {
 /** Resolves the destination, following symlinks. Throws if it is not safe to write there. */
 async function placeOf(path: string, replace: boolean): Promise<string> {
   if (!await exists(path)) {
-    const leftover = await findLeftover(path);
-    if (leftover === undefined) return path;
-    throw new Error(
-      `${leftover} is left over from another database, and SQLite would apply it to this one; remove it`,
-    );
+    await requireNoLeftover(path);
+    return path;
   }
   const place = await replacedPlace(path, replace);
   await checkNoLeftovers(path);
   return place;
+}
+
+async function requireNoLeftover(path: string): Promise<void> {
+  const leftover = await findLeftover(path);
+  if (leftover === undefined) return;
+  throw new Error(
+    `${leftover} is left over from another database, and SQLite would apply it to this one; remove it`,
+  );
 }
 
 /** Resolves an existing path. Throws if it is not a regular file, or if `replace` is false. */

@@ -1,0 +1,40 @@
+/** Recognizes a backup that takes the place of a mounted database. */
+import { basename, dirname } from "node:path";
+import { placeholderRecordName } from "../../../core/base/names/placeholder_record.ts";
+import { readStoredMount } from "../../client/cluster/mount_report.ts";
+import type { ClientContext } from "../connection/client_command.ts";
+import type { StateOptions } from "./file_options.ts";
+import { statOf } from "./file_stream.ts";
+import { inClusterOf } from "./fleet_backup.ts";
+import type { LocalPlace } from "./local_file.ts";
+
+/** The lookup needs an executor and a leader, whose absence must not delay a backup for long. */
+const LOOKUP_MS_MAX = 10_000;
+
+/** Returns undefined unless the path is the database's placeholder, or is free and was its path on the last owner. */
+export async function findLocalPlace(
+  name: string,
+  path: string,
+  level: StateOptions["level"],
+  context: ClientContext,
+): Promise<LocalPlace | undefined> {
+  const found = await Deno.lstat(path).catch(() => undefined);
+  if (found?.isDirectory) return await placeholderAt(name, path);
+  if (found !== undefined || level === "stale") return undefined;
+  try {
+    const { client } = await inClusterOf(name, context);
+    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(LOOKUP_MS_MAX)]);
+    const { file } = await readStoredMount(client, name, signal) ?? {};
+    return file?.path === `${await Deno.realPath(dirname(path))}/${basename(path)}` ? file : undefined;
+  } catch {
+    // The backup reports any problem that also affects it.
+    return undefined;
+  }
+}
+
+async function placeholderAt(name: string, path: string): Promise<LocalPlace | undefined> {
+  const record = `${path}/${placeholderRecordName(name)}`;
+  const status = await statOf(record);
+  if (status === undefined || (await Array.fromAsync(Deno.readDir(path))).length > 1) return undefined;
+  return { mode: status.mode! & 0o777, uid: status.uid!, gid: status.gid!, record };
+}

@@ -51,6 +51,10 @@ export const PEER_FEATURES = {
     downgrade:
       "While the node leads, it rejects mounts with --files, and accepts their databases without it.",
   },
+  credential_checks: {
+    since: 14,
+    downgrade: "A node that has not learned of a revocation can still forward the token's writes.",
+  },
 } as const satisfies Record<string, Row>;
 
 export type PeerFeature = keyof typeof PEER_FEATURES;

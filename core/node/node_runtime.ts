@@ -10,6 +10,7 @@ import { Uploads } from "../group/storage/uploads.ts";
 import type { Message } from "../raft/message.ts";
 import { Activities } from "./activities.ts";
 import { MemberCalls, RemoteCalls } from "./calls/member_calls.ts";
+import { credentialCheck } from "./calls/credential_checks.ts";
 import { ForwardedMessages } from "./calls/forwarded_messages.ts";
 import type { PeerHandlers } from "./calls/peer_calls.ts";
 import { peerHandlers } from "./calls/peer_handlers.ts";
@@ -110,7 +111,8 @@ export class NodeRuntime implements TransportHandler {
     const { driver, known, quorum, quotas, reads, versions, writes, options: { store, log } } = group;
     this.groups.set(store.groupId, group);
     const passed = this.passed = new ForwardedMessages(nodeId);
-    const transactions = this.transactions = new HeldTransactions(writes, clock, nodeId, firstNumber);
+    const check = credentialCheck(group, passed);
+    const transactions = this.transactions = new HeldTransactions(writes, clock, nodeId, firstNumber, check);
     const activities = this.activities = new Activities({ ...options, store, known, remote, pool, writes });
     const traffic = this.traffic = new Traffic({ ...options, store, log, known, remote, reads, statistics });
     const reports = this.reports = new StatisticsReports({ ...options, statistics, store, known, remote });
@@ -119,6 +121,7 @@ export class NodeRuntime implements TransportHandler {
       options,
       group,
       passed,
+      check,
       transactions,
       activities,
       traffic,

@@ -1,4 +1,5 @@
 import type { Milliseconds, PageNumber } from "../base/ids.ts";
+import type { WithCredential } from "../base/checked_credential.ts";
 
 /**
  * The calls of `walraft mount`, which any node accepts. A call may be lost, delayed or repeated.
@@ -59,7 +60,7 @@ export interface MountReport {
   readonly setAside?: number | undefined;
 }
 
-export interface MountRequest extends MountReport {
+export interface MountRequest extends MountReport, WithCredential {
   /** A random string. A retry with the same key returns the same lease, unless that lease has ended. */
   readonly key: string;
   /** The name under which errors and `status` show the owner. */
@@ -106,7 +107,7 @@ export interface MountedState {
   readonly pageCount: number;
 }
 
-export interface MountRead {
+export interface MountRead extends WithCredential {
   readonly owner: string;
   readonly database: string;
   /** The newest version. The call fails rather than return pages of another version. */
@@ -116,7 +117,7 @@ export interface MountRead {
   readonly count: number;
 }
 
-export interface MountCommitPart {
+export interface MountCommitPart extends WithCredential {
   readonly owner: string;
   readonly database: string;
   /** It serves any number of commits. An outdated one causes an error whose `retry` is not `never`. */

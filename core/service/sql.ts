@@ -22,6 +22,7 @@ import type {
 import type { LockReason } from "../sql/journal/lock_reason.ts";
 import type { Period } from "../sql/statistics/rolling_tally.ts";
 import type { SqlWithOptions } from "../sql_text/statement_options.ts";
+import type { WithCredential } from "../base/checked_credential.ts";
 import type { KeptText, StatisticsReport } from "./statistics.ts";
 
 export type { ActivityState, CancelOutcome };
@@ -104,7 +105,7 @@ export interface ReadConfirmation {
   readonly index: LogIndex | undefined;
 }
 
-export interface QueryRequest extends SqlWithOptions {
+export interface QueryRequest extends SqlWithOptions, WithCredential {
   readonly database: string;
   readonly parameters: SqlParameters;
   /** The caller of a CALL. `Access.nodeFor` always replaces it. The default is `TRUSTED_CALLER`. */
@@ -159,7 +160,7 @@ export interface QueryResponse {
   readonly ageMs: Milliseconds;
 }
 
-export interface WriteRequest {
+export interface WriteRequest extends WithCredential {
   readonly database: string;
   /** `execute` has one statement. `batch` has any number, which run in one transaction. */
   readonly kind: "execute" | "batch";
@@ -270,7 +271,7 @@ export interface TransactionOptions {
   readonly signal?: CancelSignal | undefined;
 }
 
-export interface TransactionRunOptions {
+export interface TransactionRunOptions extends WithCredential {
   /**
    * Set if the statement is a write, or if it reads state that exists only on the writer's connection. A
    * deferred transaction then takes the write lock.

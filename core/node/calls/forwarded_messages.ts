@@ -15,6 +15,10 @@ export class ForwardedMessages {
     this.#responses.set(protocol, respond);
   }
 
+  has(protocol: string): boolean {
+    return this.#responses.has(protocol);
+  }
+
   async handle({ protocol, body }: PassedMessage, timeoutMs: Milliseconds): Promise<Uint8Array> {
     const respond = this.#responses.get(protocol);
     if (respond !== undefined) return await respond(body, timeoutMs);

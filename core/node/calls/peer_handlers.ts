@@ -9,6 +9,7 @@ import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
 import type { EmbeddedReplicas } from "../replicas/embedded_replicas.ts";
 import { beganWithFirstRelease } from "../start/first_release.ts";
 import type { Traffic } from "../traffic/traffic.ts";
+import { type CheckCredential, withCredentialChecks } from "./credential_checks.ts";
 import type { ForwardedMessages } from "./forwarded_messages.ts";
 import type { HeldTransactions } from "./remote_transactions.ts";
 import type { QueuedWrites } from "./queued_writes.ts";
@@ -22,6 +23,7 @@ interface PeerHandlersDeps {
   readonly options: NodeRuntimeOptions;
   readonly group: Group;
   readonly passed: ForwardedMessages;
+  readonly check: CheckCredential;
   readonly transactions: HeldTransactions;
   readonly activities: Activities;
   readonly traffic: Traffic;
@@ -33,13 +35,13 @@ interface PeerHandlersDeps {
 
 /** Returns the handlers for calls from members and from nodes that have not joined yet. */
 export function peerHandlers(
-  { options, group, passed, transactions, activities, traffic, reports, quarantine, queued, replicas }:
+  { options, group, passed, check, transactions, activities, traffic, reports, quarantine, queued, replicas }:
     PeerHandlersDeps,
 ): PeerHandlers {
   const { clusterId, nodeId, clock, transport, disk } = options;
   const { admin, driver } = group;
   const origin = beganWithFirstRelease(disk) ? { beganWithFirstRelease: true } : {};
-  return {
+  return withCredentialChecks({
     ...groupHandlers(group),
     write_queued: (request, timeoutMs) => queued.add({ ...request, timeoutMs }, clock.nowMs() + timeoutMs),
     queued_write: async ({ database, key }, timeoutMs) => {
@@ -83,8 +85,9 @@ export function peerHandlers(
       const { id, membership } = await admin.add(withCertificate(member, from), deadlineMs);
       return { clusterId, nodeId: id, membership };
     },
-  };
+  }, check);
 }
+
 /**
  * Verifies that a joining node is reachable at its advertised address, so that the cluster does not gain an
  * unreachable member.

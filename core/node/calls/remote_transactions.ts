@@ -8,6 +8,8 @@ import { unconfirmed } from "../../group/writes/open_transaction.ts";
 import type { WritePath } from "../../group/writes/write_path.ts";
 import type { EncodedFields, Statement } from "../../sql/values.ts";
 import type { Committed, Transaction, TransactionOptions, TransactionRunOptions } from "../../service/sql.ts";
+import type { CheckedCredential } from "../../base/checked_credential.ts";
+import type { CheckCredential } from "./credential_checks.ts";
 import { FORWARDED_BYTES_MAX, tooLargeToForward } from "./forwarded_results.ts";
 import type { MemberCalls } from "./member_calls.ts";
 import { explainCall } from "./older_leader.ts";
@@ -20,6 +22,8 @@ interface Held {
   /** The node that the transaction's client is connected to. */
   readonly from: NodeId;
   readonly transaction: Transaction;
+  /** The credential of the latest statement. It covers the earlier ones too. */
+  credential?: CheckedCredential | undefined;
   /** Stops the running statement. */
   stop: AbortController;
   /** When the latest call ended, or Infinity while one is running. */
@@ -46,10 +50,18 @@ export class HeldTransactions {
    * The abort controllers for `begin` calls in progress, indexed by the caller's node ID and the call's key.
    */
   readonly #beginning = new Map<string, AbortController>();
+  readonly #check: CheckCredential | undefined;
   #lastId: number;
 
   /** @param firstId a random number, so that ids issued before a restart do not match new transactions */
-  constructor(writes: Writes | undefined, clock: Clock, nodeId: NodeId, firstId: number) {
+  constructor(
+    writes: Writes | undefined,
+    clock: Clock,
+    nodeId: NodeId,
+    firstId: number,
+    check?: CheckCredential,
+  ) {
+    this.#check = check;
     this.#writes = writes;
     this.#clock = clock;
     this.#nodeId = nodeId;
@@ -110,13 +122,20 @@ export class HeldTransactions {
       case "run": {
         const { statement, options } = call;
         timeoutMs = options.spooling?.stallMs ?? timeoutMs;
-        const fields = await transaction.run(statement, { ...options, timeoutMs, signal: stop.signal });
+        held.credential = options.credential;
+        let fields: EncodedFields;
+        try {
+          fields = await transaction.run(statement, { ...options, timeoutMs, signal: stop.signal });
+        } finally {
+          await this.#check?.(held.credential, timeoutMs);
+        }
         // A write has already taken effect, so it must not fail here.
         const isRead = options.needsWriter === false || transaction.isReadOnly;
         if (isRead && fields.bytes.length > FORWARDED_BYTES_MAX) throw tooLargeToForward();
         return { fields };
       }
       case "commit":
+        await this.#check?.(held.credential, timeoutMs);
         return await transaction.commit(timeoutMs);
       case "rollback":
         await transaction.rollback(call.confirms === true ? timeoutMs : undefined);

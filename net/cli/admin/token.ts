@@ -71,7 +71,8 @@ export const TOKEN = clientCommand({
   notes:
     `"create" prints the token once, on a line of its own; the cluster stores only its hash. The token works on
 every node and for every protocol. If a protocol asks for a user name and password, use the token's ID and the
-token. Revoking a token takes effect immediately, including on open connections.`,
+token. Revoking a token stops its writes and linearizable reads immediately,
+even on open connections.`,
   read({ action, id, role, database, call, readOnly, keepSchema, expiresMs, note = "", json }): TokenAction {
     if (action === "revoke" && id !== undefined) return { json, action, id };
     if (action === "revoke") {

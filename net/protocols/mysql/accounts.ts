@@ -91,7 +91,9 @@ export class Accounts {
    * @param warn receives each difference between the statement's effect and its effect in MySQL
    */
   async run(statement: AccountStatement, warn: Warn): Promise<string | undefined> {
-    await this.#access.confirm(this.#principal);
+    const [access, principal] = [this.#access, this.#principal];
+    const showsOwn = statement.kind === "show" && statement.name === undefined;
+    await (showsOwn ? access.confirm(principal) : access.confirmCurrent(principal));
     const isOwn = statement.kind === "show"
       ? statement.name === undefined || idOf(statement.name) === this.name
       : statement.kind === "alter" && statement.accounts.every(({ name }) => name === undefined);

@@ -2,6 +2,7 @@ import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promi
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
+import { CREDENTIAL_CHECK } from "../../../core/base/checked_credential.ts";
 import { ownState } from "../../../core/service/fleet.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
@@ -14,6 +15,7 @@ import { grantedNode } from "./granted_node.ts";
 import { ADMIN, type Credential, type Principal } from "../../common/principal.ts";
 import type { ProviderTokens } from "./provider/provider_tokens.ts";
 import type { SignedTokens } from "./signed_tokens.ts";
+import { type CredentialDeps, StoredCredential, wrongToken } from "./stored_credential.ts";
 import { TenantCreation } from "./tenant_creation.ts";
 import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens } from "./tokens.ts";
 import { UserCalls } from "./user_calls.ts";
@@ -76,6 +78,7 @@ export class Access {
   readonly #userCalls = new UserCalls();
   readonly #tenants: TenantCreation;
   readonly #events: EventSink | undefined;
+  readonly #credentials: CredentialDeps;
   #relay: ClientRelay | undefined;
 
   constructor(node: NodeService, deps: AccessDeps) {
@@ -99,6 +102,12 @@ export class Access {
     this.#provider = provider;
     this.#tenants = new TenantCreation(node, clock, events);
     this.#events = events;
+    this.#credentials = { node, tokens: this.tokens, clock };
+    if (this.#admin === undefined) return;
+    node.handleForwarded(CREDENTIAL_CHECK, async (body) => {
+      await StoredCredential.verify(JSON.parse(new TextDecoder().decode(body)), this.#credentials);
+      return new Uint8Array(0);
+    });
   }
 
   /** Whether authentication is off. */
@@ -194,8 +203,9 @@ export class Access {
     const whole = (principal.credential && this.#relay?.nodeFor(principal)) ?? this.#node;
     if (principal.id === ADMIN.id) return whole;
     const subject = endUserOf(principal);
-    const checkToken = () => this.confirm(principal);
-    if (subject === undefined) return grantedNode(whole, principal, checkToken);
+    const stored = this.#storedOf(principal);
+    const checkToken = () => this.confirm(principal, stored);
+    if (subject === undefined) return grantedNode(whole, principal, checkToken, undefined, stored);
     const node = this.#userCalls.limit(this.#tenants.nodeFor(principal), subject);
     return grantedNode(node, principal, checkToken, (module, database) => {
       const reason = this.#provider?.rules.explain(principal, module, database);
@@ -261,25 +271,27 @@ export class Access {
   }
 
   /**
-   * Checks that a principal's token is still valid, since a connection may outlive its token.
+   * Checks that a principal's token is still valid, and updates its grants, since a connection may outlive both.
    *
    * @throws NodeError unauthorized if the token has expired or was revoked
    */
-  confirm({ id, expiresMs = Infinity }: Principal): void | Promise<void> {
-    if (id === ADMIN.id) return;
-    if (expiresMs <= this.#clock.wallMs()) throw wrongToken();
-    if (id === undefined) return;
-    const judge = (kept: KeptToken | undefined): void => {
-      if (kept === undefined) throw wrongToken();
-    };
-    const kept = this.tokens.find(id);
-    return kept instanceof Promise ? kept.then(judge) : judge(kept);
+  confirm(
+    principal: Principal,
+    stored: StoredCredential | undefined = this.#storedOf(principal),
+  ): void | Promise<void> {
+    if ((principal.expiresMs ?? Infinity) <= this.#clock.wallMs()) throw wrongToken();
+    return stored?.check();
   }
-}
 
-function wrongToken(): NodeError {
-  return new NodeError(
-    "unauthorized",
-    "Cannot serve the request: the token is wrong, has expired or was revoked",
-  );
+  /** Like `confirm`, but also sees the changes that this node lacks. Call it before using `tokens` for a client. */
+  async confirmCurrent(principal: Principal): Promise<void> {
+    await (this.#storedOf(principal)?.checkCurrent() ?? this.confirm(principal));
+  }
+
+  #storedOf(principal: Principal): StoredCredential | undefined {
+    const { id } = principal;
+    return id === undefined || id === ADMIN.id
+      ? undefined
+      : new StoredCredential(id, principal, this.#credentials);
+  }
 }

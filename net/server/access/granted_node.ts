@@ -1,18 +1,21 @@
 import { databasesIn } from "../../../core/base/names/mount_options_text.ts";
 import { parseCall } from "../../../core/sql_text/call_statement.ts";
 import { hasDqliteSetting, type SqlWithOptions } from "../../../core/sql_text/statement_options.ts";
+import { andThen } from "../../../core/base/async/maybe_promise.ts";
 import type { Caller } from "../../../core/base/caller.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { LiveListener } from "../../../core/service/live.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
-import type { AsOf, TransactionAccess } from "../../../core/service/sql.ts";
+import type { AsOf, QueryRequest, TransactionAccess } from "../../../core/service/sql.ts";
 import type { Statement } from "../../../core/sql/values.ts";
 import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
-import { GrantedTransaction } from "./granted_transaction.ts";
+import { GrantedTransaction, rightOf } from "./granted_transaction.ts";
+import { CHECKED_AFTERWARD, CONFIRMED_FIRST } from "./revocation_checks.ts";
+import type { StoredCredential } from "./stored_credential.ts";
 import { temporaryQualifier } from "./temporary_access.ts";
 import { templateOf } from "./tenant_creation.ts";
 import {
@@ -237,11 +240,13 @@ const OVERRIDES: {
     requirePlainCall(client.principal, request);
     requireTimeout(client.principal, request.timeoutMs);
     const { asOf } = request;
+    const credential = client.stored?.forLeader("read", request.database);
     return client.node.query({
       ...request,
       ...asOf && { asOf: client.limit(asOf) },
       caller: client.callerFor(request, request.database),
       tokenId: client.principal.id,
+      ...credential && { credential },
     });
   },
   live(client, request, listener) {
@@ -279,6 +284,8 @@ const OVERRIDES: {
       : undefined;
     if (caller === undefined) requirePermission(client.principal, "write", database);
     for (const statement of statements) client.authorizeWrite(statement, database);
+    const needsSchema = statements.some(({ sql }) => rightOf(sql) === "schema");
+    const credential = client.stored?.forLeader(needsSchema ? "schema" : "write", database);
     // For a relayed write, `mustExist` saves the call that would look for the database.
     const mustExist = client.principal.credential !== undefined && client.node.changeIndex(database) === 0 &&
       !may(client.principal, "schema", database);
@@ -289,6 +296,7 @@ const OVERRIDES: {
       caller,
       tokenId: client.principal.id,
       ...mustExist && { mustExist },
+      ...credential && { credential },
     };
     if (key === undefined) return await client.node.write(own);
     try {
@@ -340,6 +348,9 @@ const OVERRIDES: {
     if ("database" in target) requirePermission(principal, "schema", target.database);
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
   },
+  acquireMount: (client, request, timeoutMs) => client.node.acquireMount(client.forMount(request), timeoutMs),
+  readMount: (client, request, timeoutMs) => client.node.readMount(client.forMount(request), timeoutMs),
+  commitMount: (client, part, timeoutMs) => client.node.commitMount(client.forMount(part), timeoutMs),
   async openPageWriter({ node, checkToken }, name, options) {
     const writer = await node.openPageWriter(name, options);
     return replacing(writer, {
@@ -366,8 +377,11 @@ export function grantedNode(
   principal: Principal,
   checkToken: CheckToken,
   explain?: ExplainCall,
+  stored?: StoredCredential,
 ): NodeService {
-  return new GrantedNode(new GrantedCaller(node, principal, checkToken, explain)) as unknown as NodeService;
+  return new GrantedNode(
+    new GrantedCaller(node, principal, checkToken, explain, stored),
+  ) as unknown as NodeService;
 }
 
 /**
@@ -405,9 +419,18 @@ class GrantedCaller {
   readonly node: NodeService;
   readonly principal: Principal;
   readonly checkToken: CheckToken;
+  /** Undefined for a signed token, which cannot be revoked. */
+  readonly stored: StoredCredential | undefined;
   readonly #explain: ExplainCall | undefined;
 
-  constructor(node: NodeService, principal: Principal, checkToken: CheckToken, explain?: ExplainCall) {
+  constructor(
+    node: NodeService,
+    principal: Principal,
+    checkToken: CheckToken,
+    explain?: ExplainCall,
+    stored?: StoredCredential,
+  ) {
+    this.stored = stored;
     this.node = node;
     this.principal = principal;
     this.checkToken = checkToken;
@@ -434,12 +457,45 @@ class GrantedCaller {
       // An end user's client needs these two to follow a move.
       const isForRouting = name === "fleetView" || name === "locate";
       if (need !== "statement" && !isForRouting) rejectEndUser(this.principal, "serve the request");
-      this.#authorize(need, given[0]);
-      const checked = this.checkToken();
-      return checked === undefined ? this.#run(name, given) : checked.then(() => this.#run(name, given));
+      const checked = (CONFIRMED_FIRST.has(name) ? this.stored?.checkCurrent() : undefined) ??
+        this.checkToken();
+      return andThen(checked, () => {
+        this.#authorize(need, given[0]);
+        const result = this.#run(name, given);
+        const isRechecked = this.stored !== undefined && name in CHECKED_AFTERWARD &&
+          result instanceof Promise;
+        return isRechecked ? this.#recheck(name, need, given[0], result) : result;
+      });
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** An error is withheld too, because it can reveal data. */
+  async #recheck(
+    name: keyof NodeService,
+    need: Exclude<Need, "nothing">,
+    subject: unknown,
+    result: Promise<unknown>,
+  ): Promise<unknown> {
+    const { grants } = this.principal;
+    await result.catch(() => {});
+    try {
+      await this.stored!.recheck();
+      if (this.principal.grants !== grants) {
+        this.#authorize(need, subject);
+        if (name === "query") this.authorizeRead(subject as QueryRequest, databaseOf(subject)!);
+      }
+    } catch (error) {
+      await result.then((value) => CHECKED_AFTERWARD[name]!(value as never, this.node)).catch(() => {});
+      throw error;
+    }
+    return await result;
+  }
+
+  forMount<Request extends Exclude<MountSubject, string>>(request: Request): Request {
+    const credential = this.stored?.forLeader("schema", ...mountedBy(request));
+    return credential === undefined ? request : { ...request, credential };
   }
 
   #run(name: keyof NodeService, given: readonly unknown[]): unknown {

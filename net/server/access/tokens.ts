@@ -220,6 +220,11 @@ export class Tokens {
     return this.#known.has(id) ? this.#unlessExpired(this.#known.get(id)) : this.#load(id, index);
   }
 
+  /** Like `find`, but sees every acknowledged change. */
+  async findCurrent(id: string): Promise<KeptToken | undefined> {
+    return this.#unlessExpired(await this.#read(id, "linearizable"));
+  }
+
   /**
    * Reads a token from the local copy. If the token is not found, falls back to a linearizable read, so that
    * a new token works on every node immediately.

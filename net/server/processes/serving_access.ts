@@ -61,10 +61,15 @@ export class ServingAccess extends Access {
     return known !== undefined && this.#isValid(known) ? known : this.#ask(token);
   }
 
-  #isValid({ id, settings, untilMs, expiresMs = Infinity }: Admitted): boolean {
-    const { clock, readNotice } = this.#deps;
-    if (clock.nowMs() >= untilMs || clock.wallMs() >= expiresMs) return false;
-    return id === ADMIN.id || settings === counterOf(readNotice(), "settings");
+  #isValid(admitted: Admitted): boolean {
+    const { untilMs, expiresMs = Infinity } = admitted;
+    const { clock } = this.#deps;
+    return clock.nowMs() < untilMs && clock.wallMs() < expiresMs && this.#isUnchanged(admitted);
+  }
+
+  /** Whether no token has changed since the admission. */
+  #isUnchanged({ id, settings }: Admitted): boolean {
+    return id === ADMIN.id || settings === counterOf(this.#deps.readNotice(), "settings");
   }
 
   async #ask(token: string | undefined): Promise<Admitted> {
@@ -91,9 +96,11 @@ export class ServingAccess extends Access {
     const inline = may(client, "read", request.database) ? views.query(request) : undefined;
     if (!(inline instanceof Promise)) return inline ?? this.#queryInMain(request, client);
     const deadlineMs = clock.nowMs() + request.timeoutMs;
+    // The node may have learned of a revocation while it caught up.
     return inline.then((response) =>
-      response ??
-        this.#queryInMain({ ...request, timeoutMs: Math.max(1, deadlineMs - clock.nowMs()) }, client)
+      response !== undefined && this.#isUnchanged(client)
+        ? response
+        : this.#queryInMain({ ...request, timeoutMs: Math.max(1, deadlineMs - clock.nowMs()) }, client)
     );
   }
 

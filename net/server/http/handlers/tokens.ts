@@ -24,6 +24,7 @@ export function me(exchange: Exchange): HttpResponse {
 /** `POST /v1/tokens` */
 export async function createToken(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("create a token");
+  await exchange.deps.access.confirmCurrent(exchange.principal);
   const { role, grants, note, lifetime_ms: lifetimeMs } = await exchange.body(CreateTokenRequestBody);
   await exchange.requireClusterScope("create a token");
   const expiresMs = lifetimeMs === undefined ? undefined : exchange.deps.clock.wallMs() + lifetimeMs;
@@ -42,6 +43,7 @@ export async function createToken(exchange: Exchange): Promise<HttpResponse> {
 /** `GET /v1/tokens` */
 export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("list tokens");
+  await exchange.deps.access.confirmCurrent(exchange.principal);
   await exchange.requireClusterScope("list the tokens");
   const tokens = await exchange.deps.access.tokens.list();
   const body = tokens.map(({ createdMs, expiresMs, grants, ...rest }) => ({
@@ -56,6 +58,7 @@ export async function listTokens(exchange: Exchange): Promise<HttpResponse> {
 /** `DELETE /v1/tokens/{token}` */
 export async function revokeToken(exchange: Exchange): Promise<HttpResponse> {
   exchange.requireAdmin("revoke a token");
+  await exchange.deps.access.confirmCurrent(exchange.principal);
   const id = exchange.token;
   await exchange.requireClusterScope("revoke a token");
   await exchange.once(["revoke_token", id], LIMITS.requestMsDefault, async () => {

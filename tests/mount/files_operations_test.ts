@@ -88,10 +88,39 @@ async function compare(cluster: ProcessCluster, seed: number) {
   for (const { log } of [first, second, empty]) doesNotMatch(log, /set-aside/);
 }
 
+/** Each process of `operations.py` has its own directory, and those of `races.py` share their names. */
+async function compareConcurrently(cluster: ProcessCluster, seed: number) {
+  const start = (machine: string) =>
+    new MountProcess(cluster, `shared${seed}`, {
+      directory: `${machine}${seed}`,
+      isFilesOnly: true,
+      args: ARGS,
+    });
+  await using owner = start("owner");
+  await owner.logged(/Mounted/);
+  await using standby = start("standby");
+  const local = `${cluster.directory}/control${seed}`;
+  const separate = ["one", "two"].map((name) => {
+    const directories = [owner.directory, local].map((top) => `${top}/${name}`);
+    for (const directory of directories) Deno.mkdirSync(directory, { recursive: true });
+    return python(OPERATIONS, "apply", ...directories, `${seed}-${name}`, `${BATCH_OPERATIONS}`);
+  });
+  const shared = [owner.directory, local].map((top) =>
+    python("races.py", `${top}/shared`, `${seed}`, `${sized(200, 1_000)}`)
+  );
+  await Promise.all([...separate, ...shared]);
+  const description = await describe(`${owner.directory}/shared`);
+  strictEqual(await owner.stop(), 0, owner.log);
+  doesNotMatch(owner.log, /underneath/);
+  await standby.logged(/Mounted/);
+  deepStrictEqual(await describe(`${standby.directory}/shared`), description);
+}
+
 Deno.test("mount --files: random operations have the results of a local directory", { ignore }, async (t) => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
   const seeds = Array.from({ length: sized(1, 16) }, (_, at) => at + 1);
   for (const seed of rotatingSeeds("file operations", seeds, 1)) {
     await t.step(`seed ${seed}`, () => compare(cluster, seed));
+    await t.step(`seed ${seed}, from several processes`, () => compareConcurrently(cluster, seed));
   }
 });

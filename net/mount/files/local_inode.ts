@@ -56,8 +56,8 @@ export class LocalInode implements Inode {
   links: Link[] = [];
   /** They reach the file even after it is deleted. The root has one for as long as it is mounted. */
   readonly descriptors: Set<Descriptor> = new Set();
-  /** The attributes after its last known name was removed. An open FIFO or `O_PATH` file has no descriptor here. */
-  lastStatus: FileStatus | undefined;
+  /** Reaches the file from the removal of its last known name until the kernel forgets it. */
+  #held: Descriptor | undefined;
   readonly #onWrite: WriteObserver;
 
   constructor(readonly id: number, readonly identity: string, onWrite: WriteObserver) {
@@ -67,26 +67,30 @@ export class LocalInode implements Inode {
   /** Calls `work` with a descriptor. No symbolic link is followed, so the mount never leaves its directory. */
   use<T>(work: (file: Descriptor) => T): T {
     for (const file of this.descriptors) return work(file);
+    if (this.#held !== undefined) return work(this.#held);
     for (const link of this.links) {
       using file = openLink(link);
       if (file !== undefined && identityOf(file.status()) === this.identity) return work(file);
     }
     // The kernel then looks up the path again.
-    throw new SystemError(this.links.length === 0 ? Errno.NOENT : Errno.STALE);
+    throw new SystemError(Errno.STALE);
+  }
+
+  /**
+   * Keeps a file that is losing its last known name, or releases it. Another process may have looked up that name
+   * just before, and its `open` or `chmod` must still succeed. The disk also cannot reuse the file's number meanwhile.
+   */
+  hold(file: Descriptor | undefined): void {
+    this.#held?.close();
+    this.#held = file;
   }
 
   status(): FileStatus {
-    return this.#deletedStatus ?? this.use((file) => file.status());
+    return this.use((file) => file.status());
   }
 
   change(changes: AttributeChanges, opened: OpenFile | undefined, origin: Origin): void {
     const { size, times } = changes;
-    const deleted = this.#deletedStatus;
-    if (deleted !== undefined && size === undefined && times === undefined) {
-      const { uid = deleted.uid, gid = deleted.gid, mode = deleted.mode } = changes;
-      this.lastStatus = { ...deleted, uid, gid, mode: deleted.mode & Mode.TYPE | mode };
-      return;
-    }
     this.use((file) => {
       changeAccess(file, changes);
       if (size !== undefined && opened !== undefined) opened.truncate(size, origin);
@@ -123,10 +127,6 @@ export class LocalInode implements Inode {
       },
     };
   }
-
-  get #deletedStatus(): FileStatus | undefined {
-    return this.descriptors.size === 0 ? this.lastStatus : undefined;
-  }
 }
 
 /** Returns zeros if the file is open only for writing, which SQLite never does. */
@@ -153,7 +153,7 @@ export function rawPathOf(inode: LocalInode): RawText | undefined {
   return names.reverse().join("/");
 }
 
-function openLink({ parent, name }: Link): Descriptor | undefined {
+export function openLink({ parent, name }: Link): Descriptor | undefined {
   try {
     return parent.use((directory) => directory.child(name, Open.PATH | Open.NOFOLLOW));
   } catch (error) {

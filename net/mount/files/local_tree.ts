@@ -1,7 +1,7 @@
 import type { Caller } from "../fuse/request.ts";
 import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
 import { At, checked, cString, Errno, hasErrno, libc, Open, type RawText, Syscall } from "../system/libc.ts";
-import { identityOf, type Link, LocalInode, type WriteObserver } from "./local_inode.ts";
+import { identityOf, type Link, LocalInode, openLink, type WriteObserver } from "./local_inode.ts";
 
 const RENAME_EXCHANGE = 2;
 const SET_ID_BITS = 0o6000;
@@ -26,11 +26,12 @@ export class LocalTree {
     const inode = this.#byIdentity.get(identity) ?? this.#newInode(identity);
     this.#byIdentity.set(identity, inode);
     inode.links = isDirectory(status) ? [link] : [link, ...without(inode.links, link)];
-    inode.lastStatus = undefined;
+    inode.hold(undefined);
     return inode;
   }
 
   forget(inode: LocalInode): void {
+    inode.hold(undefined);
     if (this.#byIdentity.get(inode.identity) === inode) this.#byIdentity.delete(inode.identity);
   }
 
@@ -67,35 +68,54 @@ export class LocalTree {
 
   /** @param flags as for `unlinkat` */
   remove(link: Link, flags: number): void {
-    const status = statusOf(link);
-    link.parent.use(({ number }) => checked(libc.unlinkat(number, cString(link.name), flags)));
-    this.#relink(status, link, undefined);
+    this.#removing(link, () => {
+      link.parent.use(({ number }) => checked(libc.unlinkat(number, cString(link.name), flags)));
+    });
   }
 
   /** @param flags as for `renameat2` */
   rename(from: Link, to: Link, flags: number): void {
-    const moved = statusOf(from);
-    const replaced = statusOf(to);
-    from.parent.use((source) =>
-      to.parent.use((target) =>
-        checked(libc.renameat2(source.number, cString(from.name), target.number, cString(to.name), flags))
-      )
-    );
-    this.#relink(replaced, to, (flags & RENAME_EXCHANGE) === 0 ? undefined : from);
-    this.#relink(moved, from, to);
+    const moved = this.#knownAt(from);
+    const rename = (): void =>
+      from.parent.use((source) =>
+        to.parent.use((target) => {
+          checked(libc.renameat2(source.number, cString(from.name), target.number, cString(to.name), flags));
+        })
+      );
+    if ((flags & RENAME_EXCHANGE) === 0) {
+      this.#removing(to, rename);
+    } else {
+      const exchanged = this.#knownAt(to);
+      rename();
+      relink(exchanged, to, from);
+    }
+    relink(moved, from, to);
   }
 
-  /** @param status the attributes of `from` before the change */
-  #relink(status: FileStatus | undefined, from: Link, to: Link | undefined): void {
-    const inode = status && this.#byIdentity.get(identityOf(status));
-    if (status === undefined || inode === undefined) return;
-    inode.links = without(inode.links, from);
-    if (to !== undefined) inode.links.unshift(to);
-    if (inode.links.length > 0) return;
-    inode.lastStatus = { ...status, links: isDirectory(status) ? 0 : status.links - 1 };
-    // The disk may give its number to a new file, unless it has names that the kernel has not looked up yet.
-    if (inode.lastStatus.links === 0) this.forget(inode);
+  /** Runs a system call that removes a name. */
+  #removing(link: Link, work: () => void): void {
+    const inode = this.#knownAt(link);
+    if (inode === undefined) return work();
+    const remaining = without(inode.links, link);
+    const held = remaining.length === 0 ? openLink(link) : undefined;
+    try {
+      work();
+    } catch (error) {
+      held?.close();
+      throw error;
+    }
+    inode.links = remaining;
+    inode.hold(held);
   }
+
+  #knownAt(link: Link): LocalInode | undefined {
+    const status = statusOf(link);
+    return status && this.#byIdentity.get(identityOf(status));
+  }
+}
+
+function relink(inode: LocalInode | undefined, from: Link, to: Link): void {
+  if (inode !== undefined) inode.links = [to, ...without(inode.links, from)];
 }
 
 function isDirectory({ mode }: FileStatus): boolean {

@@ -46,7 +46,7 @@ function attributes(status: FileStatus): Words {
     links,
     uid,
     gid,
-    0,
+    status.deviceNumber,
     BLOCK_BYTES,
     0,
   ];

@@ -29,6 +29,8 @@ export interface Timestamp {
 
 export interface FileStatus {
   readonly device: bigint;
+  /** The device that a device node represents, as FUSE encodes it. */
+  readonly deviceNumber: number;
   readonly inode: bigint;
   readonly size: number;
   readonly blocks: number;
@@ -86,7 +88,9 @@ export class Descriptor implements Disposable {
       seconds: view.getBigInt64(at, true),
       nanoseconds: view.getUint32(at + 8, true),
     });
+    const [major, minor] = [view.getUint32(128, true), view.getUint32(132, true)];
     return {
+      deviceNumber: minor & 0xff | major << 8 | (minor & ~0xff) << 12,
       isVolume: (view.getUint32(8, true) & STATX_ATTR_MOUNT_ROOT) !== 0,
       links: view.getUint32(16, true),
       uid: view.getUint32(20, true),

@@ -7,10 +7,10 @@ import { ignoreDebuggerSignal, revokeNativeCalls } from "./core/host/debugger_si
 
 if (import.meta.main) {
   const [command, settings = ""] = Deno.args;
-  // The launchers and a compiled binary grant FFI to every command, but only those that change a mount's directory keep it.
+  // The launchers and a compiled binary grant FFI to every command, but only those that write a mount's files keep it.
   ignoreDebuggerSignal();
-  const changesDirectory = command === "files" && ["upload", "set-aside"].includes(settings);
-  if (command !== "mount" && !changesDirectory) revokeNativeCalls();
+  const writesFiles = command === "files" && ["upload", "set-aside", "extract"].includes(settings);
+  if (command !== "mount" && !writesFiles) revokeNativeCalls();
   if (command === "executor") {
     const [{ runExecutor }, { SQL_ADDITIONS }] = await Promise.all([
       import("./core/host/executor/executor_program.ts"),

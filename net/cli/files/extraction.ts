@@ -9,6 +9,7 @@ import {
   typeOf,
 } from "../../../core/mount/directory/stored_format.ts";
 import { localName } from "./file_names.ts";
+import { setRoundedTime, type SetTime } from "./set_time.ts";
 import type { FileVisitor, StoredChunk, StoredFile } from "./stored_files.ts";
 
 /** Omits the set-ID bits. */
@@ -38,12 +39,18 @@ export class Extraction implements FileVisitor, Disposable {
   readonly #onSkipped: (path: Path, reason: string) => void;
   /** In the order of their creation. */
   readonly #directories = new Map<Path, StoredFile>();
+  readonly #setTime: SetTime;
   /** The first path of each finished file, for further hard links. */
-  readonly #byInode = new Map<number, Path>();
+  readonly #byInode = new Map<number, StoredFile>();
   #open: OpenFile | undefined;
 
   /** @param top is created with the first file, if it does not exist */
-  constructor(top: string, onSkipped: (path: Path, reason: string) => void) {
+  constructor(
+    top: string,
+    onSkipped: (path: Path, reason: string) => void,
+    setTime: SetTime = setRoundedTime,
+  ) {
+    this.#setTime = setTime;
     this.#top = top;
     this.#onSkipped = onSkipped;
   }
@@ -82,9 +89,21 @@ export class Extraction implements FileVisitor, Disposable {
     if (typeOf(stored) === "directory") {
       Deno.mkdirSync(place, { mode: 0o700 });
       this.#directories.set(stored.path, stored);
-    } else if (typeOf(stored) === "symlink") Deno.symlinkSync(localName(stored.target), place);
-    else if (linked !== undefined) Deno.linkSync(this.#placeOf(linked), place);
-    else this.#open = { stored, handle: Deno.openSync(place, { write: true, createNew: true, mode: 0o600 }) };
+    } else if (linked !== undefined && this.#canLink(linked, stored)) {
+      Deno.linkSync(this.#placeOf(linked.path), place);
+    } else if (typeOf(stored) === "symlink") {
+      Deno.symlinkSync(localName(stored.target), place);
+      this.#setTime(place, stored.modifiedNs);
+      this.#byInode.set(stored.inode, stored);
+    } else {
+      this.#open = { stored, handle: Deno.openSync(place, { write: true, createNew: true, mode: 0o600 }) };
+    }
+  }
+
+  /** Only Linux links a symbolic link itself. Other systems would link its target, which may be anywhere. */
+  #canLink(first: StoredFile, stored: StoredFile): boolean {
+    if (typeOf(first) !== typeOf(stored)) return false;
+    return typeOf(stored) === "file" || Deno.build.os === "linux" && first.target === stored.target;
   }
 
   onChunk({ number, checksum, data }: StoredChunk): void {
@@ -118,7 +137,7 @@ export class Extraction implements FileVisitor, Disposable {
     this.#open = undefined;
     handle.close();
     this.#setAttributes(stored);
-    this.#byInode.set(stored.inode, stored.path);
+    this.#byInode.set(stored.inode, stored);
   }
 
   #discardFile(): void {
@@ -130,9 +149,8 @@ export class Extraction implements FileVisitor, Disposable {
     Deno.removeSync(this.#placeOf(stored.path));
   }
 
-  #setAttributes({ path, mode, modifiedMs }: StoredFile): void {
-    const time = new Date(modifiedMs);
-    Deno.utimeSync(this.#placeOf(path), time, time);
+  #setAttributes({ path, mode, modifiedNs }: StoredFile): void {
+    this.#setTime(this.#placeOf(path), modifiedNs);
     Deno.chmodSync(this.#placeOf(path), mode & MODE_BITS);
   }
 

@@ -14,7 +14,7 @@ function row(type: keyof typeof FileType, path: string, more: Partial<StoredFile
     inode: ++lastInode,
     mode: FileType[type] | 0o755,
     size: 0,
-    modifiedMs: 1_500,
+    modifiedNs: 1_500_000_000n,
     target: "",
     ...more,
   };
@@ -45,7 +45,7 @@ Deno.test("Extraction keeps content, holes, modes, times and links, but no set-I
     row("directory", "a", { mode: FileType.directory | 0o2750 }),
     ...[file, { ...file, path: "a/g" }].flatMap((each) => [each, chunk(1, "four"), chunk(9, "stale")]),
     row("symlink", "l", { target: "a/f" }),
-    row("file", "old\xff", { modifiedMs: -5_000 }),
+    row("file", "old\xff", { modifiedNs: -5_000_000_000n }),
   );
   deepStrictEqual([skipped, namesIn(top)], [{}, ["a", "l", "old%FF"]]);
   equal(Deno.readTextFileSync(`${top}/l`), `${"\0".repeat(CHUNK_BYTES)}fou`);

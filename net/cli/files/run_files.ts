@@ -6,6 +6,7 @@ import { EXIT } from "../command.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { Extraction } from "./extraction.ts";
 import { shownName } from "./file_names.ts";
+import { loadSetTime } from "./set_time.ts";
 import { type FileVisitor, readStoredFiles, type SourceOptions, type StoredFile } from "./stored_files.ts";
 
 interface ExtractOptions extends SourceOptions {
@@ -22,10 +23,10 @@ export async function listFiles(options: SourceOptions, context: ClientContext):
 }
 
 function formatFile(file: StoredFile): string {
-  const { path, mode, size, modifiedMs, target } = file;
+  const { path, mode, size, modifiedNs, target } = file;
   const type = typeOf(file) ?? "unknown";
   const permissions = [..."rwxrwxrwx"].map((letter, at) => mode & (0o400 >> at) ? letter : "-").join("");
-  const time = `${new Date(modifiedMs).toISOString().slice(0, 19)}Z`;
+  const time = `${new Date(Number(modifiedNs / 1_000_000n)).toISOString().slice(0, 19)}Z`;
   const link = type === "symlink" ? ` -> ${shownName(target)}` : "";
   return `${TYPE_LETTERS[type]}${permissions} ${String(size).padStart(12)} ${time} ${
     shownName(path)
@@ -39,10 +40,11 @@ export async function extractFiles(options: ExtractOptions, context: ClientConte
     throw new Error(`Cannot extract into ${directory}: it is not empty; specify a new directory`);
   }
   let skippedCount = 0;
-  using extraction = new Extraction(directory, (path, reason) => {
+  const onSkipped = (path: Path, reason: string): void => {
     skippedCount++;
     output.stderr(`Skipped ${shownName(path)}: ${visible(reason)}\n`);
-  });
+  };
+  using extraction = new Extraction(directory, onSkipped, await loadSetTime());
   const missing = new Set<Path>(paths.map(pathOfText));
   const visitor: FileVisitor = {
     onFile(file) {

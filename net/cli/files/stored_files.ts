@@ -21,7 +21,7 @@ export interface StoredFile {
   readonly inode: number;
   readonly mode: number;
   readonly size: number;
-  readonly modifiedMs: number;
+  readonly modifiedNs: bigint;
   readonly target: Path;
 }
 
@@ -123,7 +123,7 @@ function selectFiles({ paths, withContent }: Selection): string {
   const file = [
     ...["path", "target"].map(blob),
     ...["inode", "mode", "size"].map(integer),
-    `${integer("modified_ns")} / 1000000`,
+    `CAST(ifnull(${integer("modified_ns")}, 0) AS TEXT)`,
   ];
   const chunk = [`key & ${2 ** CHUNK_BITS - 1}`, integer("checksum"), blob("data")];
   const chunks = `LEFT JOIN chunks ON key >= inode << ${CHUNK_BITS} AND key < (inode + 1) << ${CHUNK_BITS}`;
@@ -141,14 +141,14 @@ function anyOf(conditions: readonly string[]): string {
 async function visitRows(rows: AsyncIterable<SqlRowArray>, visitor: FileVisitor): Promise<void> {
   const pathOf = (bytes: unknown): Path => Buffer.from(bytes as Uint8Array).toString("latin1");
   let current: Path | undefined;
-  for await (const [name, target, inode, mode, size, modifiedMs, number = null, checksum, data] of rows) {
+  for await (const [name, target, inode, mode, size, modifiedNs, number = null, checksum, data] of rows) {
     const path = pathOf(name);
     if (path !== current) {
       const numbers = {
         inode: Number(inode),
         mode: Number(mode),
         size: Number(size),
-        modifiedMs: Number(modifiedMs),
+        modifiedNs: BigInt(modifiedNs as string),
       };
       visitor.onFile({ path, target: pathOf(target), ...numbers });
       current = path;

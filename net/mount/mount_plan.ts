@@ -147,7 +147,10 @@ export class MountPlan {
         await this.#context.queries.pageCountOf(file.database) !== undefined;
       return { ...file, placeholder, pendingImport: undefined, expectsData };
     }
-    if (!imports) throw localDatabaseError(placeholder.path);
+    if (!imports) {
+      const isStored = await this.#hasData(file.database);
+      throw localDatabaseError(placeholder.path, isStored ? file.database : undefined);
+    }
     const pendingImport = new LocalImport(placeholder, local);
     pendingImport.prepare(await this.#hasData(file.database));
     return { ...file, placeholder, pendingImport, expectsData: false };

@@ -196,11 +196,12 @@ function createParent(path: string): void {
   syncPath(dirname(path));
 }
 
-export function localDatabaseError(path: string): Error {
-  return new Error(
-    `Cannot mount ${path}: it is a local database, which the mount would hide; ` +
-      "pass --import to load it into the cluster, or move it away",
-  );
+/** @param stored the cluster's database, if it has data, which rules out an import */
+export function localDatabaseError(path: string, stored?: string): Error {
+  const fix = stored === undefined
+    ? "pass --import to load it into the cluster, or move it away"
+    : `move it away to use the cluster's ${stored}, or pass --import with another database name`;
+  return new Error(`Cannot mount ${path}: it is a local database, which the mount would hide; ${fix}`);
 }
 
 export function statusOf(path: string): Stats | undefined {

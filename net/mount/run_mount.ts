@@ -2,7 +2,7 @@
 import type { NodeError } from "../../core/base/errors.ts";
 import { bufferCollector } from "../../core/host/process_memory.ts";
 import type { Lease } from "../../core/mount/lease.ts";
-import { MountedFiles } from "./directory/mounted_files.ts";
+import { MountedFiles, retireNamedCopies } from "./directory/mounted_files.ts";
 import type { Replica } from "./files/replicated_inode.ts";
 import { attach, detachStopped } from "./fuse/mount_point.ts";
 import { claimDirectory } from "./mount_directory.ts";
@@ -95,6 +95,10 @@ class Mount implements AsyncDisposable {
   }
 
   async #prepare(): Promise<void> {
+    const record = recordOf(this.#options);
+    if (record !== undefined && this.#files === undefined) {
+      await retireNamedCopies(this.#plan.directory, record, this.#options, this.#context);
+    }
     await this.#plan.refresh();
     await this.#openFiles();
     // With `--files`, the command may be one of the files that were just downloaded.

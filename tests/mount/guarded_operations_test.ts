@@ -3,7 +3,7 @@ import { deepStrictEqual, ok, rejects, strictEqual, throws } from "node:assert/s
 import { setImmediate } from "node:timers/promises";
 import type { ChangeGuard } from "../../core/mount/directory/change_guard.ts";
 import { Rejection } from "../../core/mount/directory/errors.ts";
-import type { Inode } from "../../net/mount/files/inode.ts";
+import type { Inode, OpenFile } from "../../net/mount/files/inode.ts";
 
 const ignore = Deno.build.os !== "linux";
 
@@ -54,9 +54,10 @@ Deno.test(
     const cluster = Promise.withResolvers<void>();
     using files = await fixture({ sync: () => cluster.promise });
     const { guarded, file, errno, log } = files;
-    strictEqual(guarded.sync({} as Inode, () => {}), undefined);
+    const opened = { sync() {} } as OpenFile;
+    strictEqual(guarded.sync({} as Inode, opened, 1), undefined);
     let isDone = false;
-    const synced = Promise.resolve(guarded.sync(file, () => {})).finally(() => isDone = true);
+    const synced = Promise.resolve(guarded.sync(file, opened, 1)).finally(() => isDone = true);
     await setImmediate();
     ok(!isDone);
     cluster.reject(new Rejection("no space", "The quota is full"));
@@ -96,7 +97,7 @@ Deno.test(
     });
     const { guarded, tree, top, inner, file, errno } = files;
     const work = () => void calls.push("work");
-    guarded.remove(top("app.db"), work);
+    guarded.remove(top("app.db"), 1, work);
     guarded.rename(inner, top("a"), 0, work);
     guarded.rename(top("a"), inner, 2, work);
     guarded.link(file, { ...inner, name: "b" }, work);

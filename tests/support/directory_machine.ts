@@ -1,5 +1,6 @@
 /** Machines that run the logic of `walraft mount --files` in memory, against a node in the same thread. */
 import { sleep } from "../../core/base/async/sleep.ts";
+import { mountOptionsText } from "../../core/base/names/mount_options_text.ts";
 import { DirectoryState } from "../../core/mount/directory/directory_state.ts";
 import { setAsideLocalChanges, uploadLocalChanges } from "../../core/mount/directory/local_changes.ts";
 import type { DirectoryPorts } from "../../core/mount/directory/ports.ts";
@@ -40,6 +41,8 @@ export class DirectoryMachine {
   downloaded = 0;
   /** Runs before each query. */
   beforeQuery = (_sql: string): unknown => undefined;
+  /** Runs after each query, and may change its rows. */
+  afterQuery = (_sql: string, rows: object[], _values: readonly unknown[]) => rows;
   importNamed = () => Promise.resolve();
   life = { isOver: false, isPaused: false };
   signal = { aborted: false };
@@ -152,7 +155,7 @@ export class DirectoryMachine {
       await this.beforeQuery(sql);
       const rows = await query(database, sql, values) as { data?: Uint8Array }[];
       for (const { data } of rows) this.downloaded += data?.length ?? 0;
-      return rows;
+      return this.afterQuery(sql, rows, values);
     };
     return {
       disk: this.disk,
@@ -162,7 +165,7 @@ export class DirectoryMachine {
       engine: loadEngineModule(),
       signal: this.signal,
       report: (message) => this.log += `${message}\n`,
-      commandTo: (verb) => `walraft files ${verb}`,
+      commandTo: (verb, options) => `walraft files ${verb}${options ? ` ${mountOptionsText(options)}` : ""}`,
     };
   }
 }

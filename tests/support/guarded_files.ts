@@ -9,12 +9,13 @@ import type { SeededRandom } from "./seeded_random.ts";
 
 /** Without a mount, each operation only calls its last argument. */
 const UNMOUNTED = new Proxy({} as ChangeGuard, {
-  get: () => (...args: (() => unknown)[]) => args.at(-1)?.(),
+  get: () => (...args: (() => unknown)[]) => typeof args.at(-1) === "function" ? args.at(-1)!() : undefined,
 });
 
 export class GuardedFiles {
   /** Called immediately after each change to the disk. */
   onChange = () => {};
+  thread = 1;
 
   constructor(readonly disk: MemoryDirectory, readonly guard: ChangeGuard = UNMOUNTED) {}
 
@@ -81,6 +82,7 @@ export class GuardedFiles {
     const isDirectory = typeOf(this.disk.status(path)) === "directory";
     await this.guard.remove(
       path,
+      this.thread,
       this.#work(() => isDirectory ? this.disk.removeDirectory(path) : this.disk.remove(path)),
     );
   }

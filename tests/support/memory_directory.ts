@@ -1,6 +1,6 @@
 /** A local directory in memory, which reuses inode numbers, has a coarse clock, and can lose power. */
 import type { Clock } from "../../core/base/ports.ts";
-import { crc32 } from "../../core/codec/crc32.ts";
+import { hexDigestOf } from "../../core/codec/page_digest.ts";
 import type { LocalDirectory, LocalFile, LocalStatus } from "../../core/mount/directory/ports.ts";
 import { type Attributes, FileType, parentOf, typeOf } from "../../core/mount/directory/stored_format.ts";
 import type { SeededRandom } from "./seeded_random.ts";
@@ -32,6 +32,8 @@ export class MemoryDirectory implements LocalDirectory {
   bootId = "boot-0";
   /** While set, every write of content fails. */
   isFull = false;
+  /** A write fails if the files would then have more bytes than this. */
+  capacity = Infinity;
   readonly volumes = new Set<string>();
   readonly #clock: Pick<Clock, "wallMs">;
   #tables: Tables = { names: new Map(), inodes: new Map() };
@@ -66,7 +68,16 @@ export class MemoryDirectory implements LocalDirectory {
       const { mode, uid, data, target, modifiedNs } = this.#tables.inodes.get(number)!;
       if (!firstNames.has(number)) firstNames.set(number, path);
       const time = typeOf({ mode }) === "directory" ? "" : modifiedNs;
-      return [path, mode.toString(8), uid, data.length, crc32(data), target, time, firstNames.get(number)]
+      return [
+        path,
+        mode.toString(8),
+        uid,
+        data.length,
+        hexDigestOf(data),
+        target,
+        time,
+        firstNames.get(number),
+      ]
         .join(" ");
     });
   }
@@ -75,8 +86,12 @@ export class MemoryDirectory implements LocalDirectory {
     return [...this.#tables.names.keys()].filter((path) => path !== "").sort();
   }
 
+  bytes(path: string) {
+    return this.#tables.inodes.get(this.#numberOf(path))!.data;
+  }
+
   text(path: string) {
-    return new TextDecoder().decode(this.#tables.inodes.get(this.#numberOf(path))!.data);
+    return new TextDecoder().decode(this.bytes(path));
   }
 
   status(path: string) {
@@ -117,7 +132,9 @@ export class MemoryDirectory implements LocalDirectory {
       },
       writeAt: (bytes, offset) => {
         if (bytes.length === 0) return;
-        if (this.isFull) throw new DiskError("No space left on device");
+        if (this.isFull || offset + bytes.length - current().size > this.freeBytes()) {
+          throw new DiskError("No space left on device");
+        }
         const data = resized(Math.max(current().size, offset + bytes.length));
         data.set(bytes, offset);
         store(data);
@@ -198,6 +215,11 @@ export class MemoryDirectory implements LocalDirectory {
     this.#remember();
   }
 
+  freeBytes() {
+    if (this.capacity === Infinity) return Infinity;
+    return Math.max(0, this.#tables.inodes.values().reduce((free, { size }) => free - size, this.capacity));
+  }
+
   /** As in a journaling file system, this makes all names and attributes durable. */
   syncDirectory() {
     this.#states = [];
@@ -253,7 +275,20 @@ export class MemoryDirectory implements LocalDirectory {
   #statusOf(number: number): LocalStatus {
     const { mode, uid, gid, size, modifiedNs, changedNs } = this.#tables.inodes.get(number)!;
     const identity = `${number}:${typeOf({ mode })}`;
-    return { identity, inode: BigInt(number), mode, uid, gid, size, modifiedNs, changedNs, isVolume: false };
+    let links = 0;
+    for (const other of this.#tables.names.values()) if (other === number) links++;
+    return {
+      identity,
+      inode: BigInt(number),
+      links,
+      mode,
+      uid,
+      gid,
+      size,
+      modifiedNs,
+      changedNs,
+      isVolume: false,
+    };
   }
 
   #numberOf(path: string) {

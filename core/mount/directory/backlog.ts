@@ -1,5 +1,5 @@
+import type { Entry } from "./entry.ts";
 import { CHUNK_BYTES, type Path } from "./stored_format.ts";
-import type { Entry } from "./working_copy.ts";
 
 /** The estimated size of a row of `files`. */
 const ROW_BYTES = 256;
@@ -44,8 +44,7 @@ export class Backlog {
       else if (!chunks.has(number)) this.#grow(CHUNK_BYTES);
       chunks.add(number);
     }
-    entry.written ||= entry.stamp;
-    entry.stamp = "";
+    entry.beginChange();
     return change;
   }
 
@@ -57,7 +56,7 @@ export class Backlog {
   /** Discards an entry's content, both here and in the cluster. */
   drop(entry: Entry): void {
     this.files.delete(entry);
-    if (!entry.isStored) return;
+    if (!entry.isStored || entry.type !== "file") return;
     this.droppedInodes.add(entry.inode);
     this.#grow(ROW_BYTES);
   }

@@ -1,16 +1,17 @@
 /** Turns a backlog into SQL. It reads the disk without waiting, so a batch is the directory at one instant. */
 import { crc32 } from "../../codec/crc32.ts";
 import type { Backlog, FileChange } from "./backlog.ts";
-import { isZero } from "./content_check.ts";
+import { type ChunkChange, encodeChanges, LARGE_FILE_BYTES, runsOf } from "./chunk_changes.ts";
+import { ChunkHashes, hashOf, isZero } from "./chunk_hashes.ts";
+import { type Entry, type Shipment, stampOf } from "./entry.ts";
 import { ChangedUnderneath } from "./errors.ts";
 import type { Statement } from "./page_sql.ts";
 import type { LocalFile, LocalStatus } from "./ports.ts";
 import { bytesOfPath, CHUNK_BITS, CHUNK_BYTES, type Path } from "./stored_format.ts";
-import { type Entry, stampOf, type WorkingCopy } from "./working_copy.ts";
+import type { WorkingCopy } from "./working_copy.ts";
 
-/** A standby that is further behind, or that meets a longer list of paths, compares every file instead. */
+/** A standby that is further behind compares every file instead. */
 const CHANGES_KEPT = 5_000;
-const LISTED_PATH_BYTES_MAX = 256 * 1024;
 /** Old changes are deleted together, because doing so changes another page. */
 const TRIM_EVERY = 100;
 /** SQLite's integers reach from the year 1677 to 2262. */
@@ -26,11 +27,13 @@ export class Batch {
   /** The inodes that were made shorter, with the first chunk to delete before the statements run. */
   readonly cuts: [inode: number, first: number][] = [];
   readonly statements: Statement[] = [];
-  /** The stamp that each entry has once the batch has committed. */
-  readonly stamps: Map<Entry, string> = new Map();
+  readonly shipments: Map<Entry, Shipment> = new Map();
+  /** The number of chunks that it stores of each file that has a name. */
+  readonly chunkCounts: Map<Path, number> = new Map();
   chunkCount = 0;
   readonly #copy: WorkingCopy;
   readonly #paths: Path[] = [];
+  readonly #chunkChanges = new Map<Path, ChunkChange>();
 
   constructor(copy: WorkingCopy, backlog: Backlog, readonly version: number, lastInode: number) {
     this.#copy = copy;
@@ -43,7 +46,8 @@ export class Batch {
     for (const inode of backlog.droppedInodes) statements.push([PUT_GARBAGE, inode]);
     for (const [entry, change] of backlog.files) this.#add(entry, change);
     if (backlog.completes) statements.push(["UPDATE directory SET is_complete = 1"]);
-    statements.push(["INSERT INTO changes VALUES (?, ?, ?)", version, lastInode, listOf(this.#paths)]);
+    const paths = encodeChanges(this.#paths, this.#chunkChanges);
+    statements.push(["INSERT INTO changes VALUES (?, ?, ?)", version, lastInode, paths]);
     if (version % TRIM_EVERY === 0) {
       statements.push(["DELETE FROM changes WHERE version <= ?", version - CHANGES_KEPT]);
     }
@@ -58,17 +62,25 @@ export class Batch {
     const status = file?.status() ?? this.#copy.disk.status(path);
     if (status?.identity !== entry.identity || entry.wasBypassed(status)) {
       if (entry.paths.length > 0) throw new ChangedUnderneath(path);
-      entry.source = undefined;
-      return;
+      return entry.stopSendingAhead();
     }
+    const shipment: Shipment = {
+      inode: entry.inode,
+      stamp: stampOf(status),
+      cut: undefined,
+      hashes: new Map(),
+    };
     if (entry.type === "file") {
       if (entry.paths.length === 0) this.statements.push([PUT_GARBAGE, entry.inode]);
       else if (entry.isStored) this.statements.push(["DELETE FROM garbage WHERE inode = ?", entry.inode]);
-      if (file !== undefined) this.#addContent(entry, change, file, status.size);
-      entry.isStored = true;
+      if (file !== undefined) this.#addContent(entry, change, file, shipment);
+      if (entry.paths.length > 0) this.#listChunks(entry, shipment, status.size);
+    } else if (entry.type === "symlink") {
+      shipment.hashes.set(0, ChunkHashes.ofLink(this.#copy.disk, path).get(0));
     }
+    entry.beginShipment(this.version, shipment);
     this.#addRows(entry, status);
-    this.stamps.set(entry, stampOf(status));
+    this.shipments.set(entry, shipment);
   }
 
   #openIfNeeded(
@@ -81,10 +93,11 @@ export class Batch {
     return hasContent && disk.status(path)?.identity === identity ? disk.open(path, "read") : undefined;
   }
 
-  #addContent(entry: Entry, { chunks, smallestSize }: FileChange, file: LocalFile, size: number): void {
+  #addContent(entry: Entry, { chunks, smallestSize }: FileChange, file: LocalFile, shipment: Shipment): void {
+    const { size } = file.status();
     if (smallestSize < Infinity && entry.isStored) {
       const first = Math.floor(smallestSize / CHUNK_BYTES);
-      entry.truncated = this.version;
+      shipment.cut = first;
       this.cuts.push([entry.inode, first]);
       chunks.add(first);
     }
@@ -94,8 +107,15 @@ export class Batch {
       file.readAt(bytes, number * CHUNK_BYTES);
       const data = isZero(bytes) ? new Uint8Array(0) : bytes;
       this.statements.push([PUT_CHUNK, entry.inode, number, this.version, crc32(data), data]);
+      shipment.hashes.set(number, hashOf(data));
     }
     this.chunkCount += numbers.length;
+  }
+
+  #listChunks({ path, inode, version }: Entry, { cut, hashes }: Shipment, size: number): void {
+    if (hashes.size > 0) this.chunkCounts.set(path, hashes.size);
+    if (size < LARGE_FILE_BYTES || version === 0) return;
+    this.#chunkChanges.set(path, { inode, previous: version, cut, runs: runsOf(hashes.keys()) });
   }
 
   #addRows(entry: Entry, { mode, uid, gid, size, modifiedNs }: LocalStatus): void {
@@ -112,9 +132,4 @@ export class Batch {
       this.#paths.push(path);
     }
   }
-}
-
-function listOf(paths: readonly Path[]): string | null {
-  if (paths.reduce((sum, path) => sum + path.length, 0) > LISTED_PATH_BYTES_MAX) return null;
-  return JSON.stringify(paths.map((path) => bytesOfPath(path).toString("hex")));
 }

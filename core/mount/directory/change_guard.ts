@@ -12,9 +12,18 @@ export interface GuardedFile {
   status(): LocalStatus;
 }
 
+/** An `fsync` of a file or a directory. */
+export interface SyncCall {
+  readonly file: GuardedFile;
+  /** It is 0 if the calling thread is unknown. */
+  readonly thread: number;
+  /** Whether this is the first one through its descriptor. */
+  readonly isFirst: boolean;
+}
+
 /**
  * Every operation on an ordinary file passes through a guard. `work` carries it out on the local disk, and may be
- * delayed only by `rename` and `link`. The operation's reply must wait for the result.
+ * delayed except by `write` and `create`. The operation's reply must wait for the result.
  * @throws Rejection
  */
 export interface ChangeGuard {
@@ -31,11 +40,17 @@ export interface ChangeGuard {
   /** Changes attributes, which may include the size. */
   change(file: GuardedFile, size: number | undefined, work: () => void): MaybePromise<void>;
   create<T>(path: Path, isDirectory: boolean, work: () => T): MaybePromise<T>;
-  remove(path: Path, work: () => void): MaybePromise<void>;
+  remove(path: Path, thread: number, work: () => void): MaybePromise<void>;
   rename(from: Path, to: Path, isExchange: boolean, work: () => void): MaybePromise<void>;
   link<T>(file: GuardedFile, to: Path, work: () => T): MaybePromise<T>;
-  /** Resolves when the cluster has every change so far. */
-  sync(): MaybePromise<void>;
+  /** Resolves when the cluster has every change so far, unless SQLite makes the call and does not need that. */
+  sync(call?: SyncCall): MaybePromise<void>;
+  /** Call when a process closes a file. It never fails. */
+  close(file: GuardedFile): MaybePromise<void>;
+  /** Call after each change to a file's locks. */
+  noteLocks(file: GuardedFile, isLockedBySqlite: boolean): void;
+  /** Call before SQLite's exclusive lock on a database is released. It must be released even if this fails. */
+  endExclusiveLock(file: GuardedFile): MaybePromise<void>;
 }
 
 /** On a standby, only excluded files may change. The cluster's files would replace any other change. */
@@ -64,7 +79,7 @@ export class StandbyGuard implements ChangeGuard {
     return work();
   }
 
-  remove(path: Path, work: () => void): void {
+  remove(path: Path, _thread: number, work: () => void): void {
     this.#requireExcluded(path, this.#copy.disk.status(path));
     work();
   }
@@ -82,6 +97,12 @@ export class StandbyGuard implements ChangeGuard {
   }
 
   sync(): void {}
+
+  close(): void {}
+
+  noteLocks(): void {}
+
+  endExclusiveLock(): void {}
 
   #requireExcluded(path: Path | undefined, status: LocalStatus | undefined): void {
     if (path === undefined || path === TOP || status === undefined) return;

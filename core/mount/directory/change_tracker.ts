@@ -1,6 +1,7 @@
 import { andThen, attempt, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { ChangeGuard, GuardedFile } from "./change_guard.ts";
+import type { GuardedFile } from "./change_guard.ts";
+import type { Entry } from "./entry.ts";
 import { Rejection } from "./errors.ts";
 import {
   leavesDirectory,
@@ -14,10 +15,13 @@ import { BACKLOG_BYTES, type Shipper } from "./shipper.ts";
 import { parentOf, type Path, textOfPath, TOP, typeOf } from "./stored_format.ts";
 import type { LocalEntry, TrackedTree } from "./tracked_tree.ts";
 import { Turns } from "./turns.ts";
-import { type Entry, stampOf, type WorkingCopy } from "./working_copy.ts";
+import type { WorkingCopy } from "./working_copy.ts";
 
-/** While batches fail, the writes from shared mappings are accepted up to this backlog. Their loss would be silent. */
-const MAPPED_BACKLOG_BYTES = 32 * 1024 * 1024;
+/**
+ * While batches fail, some writes are accepted up to this backlog, which each attempt holds in memory: those from
+ * shared mappings, whose loss would be silent, and those of SQLite's rollbacks and checkpoints.
+ */
+export const FAILING_BACKLOG_BYTES = 32 * 1024 * 1024;
 /** How often a rename sends files ahead, if other operations keep moving them. */
 const SEND_AHEAD_ATTEMPTS = 3;
 
@@ -28,8 +32,11 @@ interface Move {
   readonly status: LocalStatus;
 }
 
-/** Translates an owner's file operations into the backlog, and rejects those that could not be replicated. */
-export class ChangeTracker implements ChangeGuard {
+/**
+ * Translates an owner's file operations into the backlog, and rejects those that could not be replicated. Its methods
+ * are those of `ChangeGuard`, and `CommitGuard` calls them.
+ */
+export class ChangeTracker {
   readonly #tree: TrackedTree;
   readonly #copy: WorkingCopy;
   readonly #shipper: Shipper;
@@ -55,14 +62,24 @@ export class ChangeTracker implements ChangeGuard {
   ): MaybePromise<void> {
     const entry = this.#checkedEntry(file);
     if (entry === undefined) return work();
-    if (!isMapped || this.#shipper.backlog.bytes > MAPPED_BACKLOG_BYTES) this.#shipper.requireHealthy();
+    if (!isMapped || this.#shipper.backlog.bytes > FAILING_BACKLOG_BYTES) this.#shipper.requireHealthy();
+    return this.#write(entry, file, at, length, work);
+  }
+
+  /** Accepts a write even while batches fail. */
+  forceWrite(file: GuardedFile, at: number, length: number, work: () => void): MaybePromise<void> {
+    const entry = this.#checkedEntry(file);
+    return entry === undefined ? work() : this.#write(entry, file, at, length, work);
+  }
+
+  #write(entry: Entry, file: GuardedFile, at: number, length: number, work: () => void): MaybePromise<void> {
     requireFileSize(entry.paths[0] ?? TOP, at + length);
     // The write may fail halfway.
     this.#shipper.backlog.touch(entry, at, length);
     try {
       work();
     } finally {
-      entry.written = stampOf(file.status());
+      entry.endChange(file.status());
     }
     return this.#shipper.pace();
   }
@@ -80,31 +97,40 @@ export class ChangeTracker implements ChangeGuard {
     } finally {
       // The size may have changed although another part of the change failed.
       const status = file.status();
-      entry.written = stampOf(status);
+      entry.endChange(status);
       if (status.size < oldSize) this.#tree.truncate(entry, status.size);
     }
     return isShrinking ? this.#afterFreeing() : this.#shipper.pace();
   }
 
   create<T>(path: Path, isDirectory: boolean, work: () => T): MaybePromise<T> {
-    const { disk, exclusions } = this.#copy;
-    const isExcluded = exclusions.has(path, isDirectory);
+    if (this.#copy.exclusions.has(path, isDirectory)) return this.#create(path, true, work);
+    this.#shipper.requireHealthy();
+    const result = this.#create(path, false, work);
+    return andThen(this.#shipper.pace(), () => result);
+  }
+
+  /** Creates a file without waiting, even while batches fail. */
+  forceCreate<T>(path: Path, work: () => T): T {
+    return this.#create(path, this.#copy.exclusions.has(path, false), work);
+  }
+
+  #create<T>(path: Path, isExcluded: boolean, work: () => T): T {
+    const { disk } = this.#copy;
     if (!isExcluded) {
-      this.#shipper.requireHealthy();
       this.#requireNameable(path);
       requirePathCount(this.#copy.byPath.size + 1);
     }
     const existed = disk.status(path) !== undefined;
-    let result: T;
     try {
-      result = work();
+      return work();
     } finally {
       // The file may exist although a later part of the work failed.
       const status = existed ? undefined : disk.status(path);
       if (status !== undefined) this.#noteReuse(status);
       if (!isExcluded && typeOf(status) !== undefined) this.#changeNames([], [[path, status!]]);
+      this.#noteSpecialFile(status, [path]);
     }
-    return isExcluded ? result : andThen(this.#shipper.pace(), () => result);
   }
 
   remove(path: Path, work: () => void): MaybePromise<void> {
@@ -115,6 +141,7 @@ export class ChangeTracker implements ChangeGuard {
       this.#requireUnchanged(entry, status!);
     }
     work();
+    this.#noteSpecialFile(status, [path]);
     if (this.#copy.byPath.has(path)) this.#tree.changeNames([path], []);
     else if (entry !== undefined) this.#tree.review(entry);
     else return;
@@ -125,7 +152,9 @@ export class ChangeTracker implements ChangeGuard {
     const plan = (): Move[] => this.#movesOf(from, to).concat(isExchange ? this.#movesOf(to, from) : []);
     return this.#move(plan, (moves) => {
       const replaced = isExchange ? undefined : this.#copy.disk.status(to);
+      const moved = [from, to].map((path) => this.#copy.disk.status(path));
       work();
+      for (const status of moved) this.#noteSpecialFile(status, [from, to]);
       const removed = [to, ...moves.map((move) => move.from!)].filter((path) => this.#copy.byPath.has(path));
       this.#changeNames(removed, this.#named(moves));
       // A file's change time follows its excluded names too.
@@ -147,13 +176,10 @@ export class ChangeTracker implements ChangeGuard {
       if (added.length > 0) requirePathCount(this.#copy.byPath.size + 1);
       const result = work();
       this.#changeNames([], added);
+      this.#noteSpecialFile(file.status(), [to]);
       this.#review(moves[0]?.status, false);
       return result;
     });
-  }
-
-  sync(): MaybePromise<void> {
-    return this.#tree.flush();
   }
 
   /** Checks a rename or a link, and runs it. Content that thereby stops being excluded is sent first if it is large. */
@@ -238,6 +264,12 @@ export class ChangeTracker implements ChangeGuard {
       typeOf(status) === "symlink" && leavesDirectory(this.#copy.disk, path)
     );
     if (links.length > 0) this.#ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
+  }
+
+  /** Sockets, FIFOs and devices stay local, but their directory's time is replicated. */
+  #noteSpecialFile(status: LocalStatus | undefined, paths: readonly Path[]): void {
+    if (status === undefined || typeOf(status) !== undefined) return;
+    this.#tree.touchParents(paths.filter((path) => !this.#copy.isExcluded(path, status)));
   }
 
   /** A file that is being sent ahead is dropped only if it may be gone. */

@@ -1,25 +1,38 @@
 /** Finds the local files that the cluster has never had. It changes nothing on the disk. */
-import { type Claim, differingFiles } from "./content_check.ts";
+import { ChunkHashes } from "./chunk_hashes.ts";
+import { type Claim, ContentCheck, type KnownContent } from "./content_check.ts";
+import { Entry, NO_INODE, visibleStampOf } from "./entry.ts";
+import { checkKnownFiles } from "./known_files.ts";
 import type { LocalDirectory, LocalStatus } from "./ports.ts";
+import { partsOf } from "./sqlite_files.ts";
 import { type FileRow, type Path, typeOf } from "./stored_format.ts";
 import { Diverged, type Listing, type StoredTree } from "./stored_tree.ts";
 import type { Turns } from "./turns.ts";
-import { Entry, type LocalChanges, type WorkingCopy } from "./working_copy.ts";
-
-/** No row has this inode, so a follower replaces such an entry's file. */
-export const NO_INODE = 0;
+import type { LocalChanges, WorkingCopy } from "./working_copy.ts";
 
 export interface Comparison {
   /** Every path in the cluster. */
   readonly listing: Listing;
-  /** The paths whose local state is neither the cluster's nor one that the manifest records. */
+  /**
+   * The paths whose local state is neither the cluster's nor one that the manifest records, with the other parts
+   * of their databases.
+   */
   readonly changes: LocalChanges;
   /** The changes that are a user's edits, provided that the last stop was clean. */
   readonly edits: readonly Path[];
-  /** The paths that differ from the cluster's only in their modification time. */
+  /** The changes that may or may not be edits, because they have no hashes. They are set aside, but block nothing. */
+  readonly unproven: readonly Path[];
+  /** The paths that differ from the cluster's only in their modification time or their owner. */
   readonly retouched: readonly Path[];
+  /** Those of them whose owner was changed here. */
+  readonly reowned: readonly Path[];
+  /** What the manifest shows about the content of the cluster's inodes. */
+  readonly known: ReadonlyMap<number, KnownContent>;
   readonly wasRestored: boolean;
 }
+
+/** A local path that has a row's content. */
+type Match = readonly [Path, LocalStatus, FileRow, ChunkHashes];
 
 /**
  * Gives an entry to each unknown file that equals the cluster's, as after a crash or in a copied directory.
@@ -31,30 +44,76 @@ export async function compare(
   turns: Turns,
   doubtsStamps = false,
 ): Promise<Comparison> {
+  const { disk } = copy;
   const scanned = await copy.scan(turns);
-  // A new change time alone is no edit. It also comes from `chown -R` to the same owner, or from a new hard link.
-  const restamped: LocalChanges = new Map(
-    scanned.entries().filter(([path, status]) => copy.byPath.get(path)?.resembles(status)),
-  );
-  for (const path of restamped.keys()) scanned.delete(path);
-  const known = await tree.listAll().catch((error) =>
+  const checked = await checkKnownFiles(copy, copy.entries(), scanned, turns, doubtsStamps);
+  const current = await tree.listAll().catch((error) =>
     error instanceof Diverged ? undefined : Promise.reject(error)
   );
-  if (known === undefined) copy.reset();
-  const changes = known === undefined ? await copy.scan(turns) : scanned;
-  const listing = known ?? await tree.listAll();
-
-  const isDoubted = (path: Path): boolean => !changes.has(path) && (doubtsStamps || restamped.has(path));
-  const claims = doubtsStamps || restamped.size > 0 ? claimsOfStamps(copy, listing, isDoubted) : [];
-  for (const path of await differingFiles(claims, copy.disk, tree, turns)) {
-    for (const name of copy.byPath.get(path)!.paths) changes.set(name, copy.disk.status(name));
-  }
-  for (const [path, status] of restamped) if (!changes.has(path)) copy.byPath.get(path)?.accept(status!);
-  const retouched = await adoptEqualFiles(copy, tree, turns, listing, changes);
-  const edits = [...changes.keys()].filter((path) =>
-    scanned.has(path) && !isHarmless(path, copy, listing, changes)
+  const known = knownContentOf(
+    copy,
+    current === undefined ? await tree.lastSharedVersion(copy.history) : Infinity,
   );
-  return { listing, changes, edits: edits.sort(), retouched, wasRestored: known === undefined };
+  if (current === undefined) copy.reset();
+  const changes = current === undefined ? await copy.scan(turns) : new Map(scanned);
+  const listing = current ?? await tree.listAll();
+
+  // A file without hashes is proved to be edited only if the cluster still has the version that it had.
+  const unproven = new Set(
+    checked.unproven.values().filter((path) => !copy.isAt(path, listing.rows.get(path))),
+  );
+  const reowned = new Set(disk.keepsOwners ? checked.reowned : []);
+  const matches = await findMatches(new ContentCheck(disk, tree, turns), listing, changes, known, reowned);
+  adopt(copy, matches, changes);
+  for (const [path, status] of changes) {
+    if (status !== undefined || listing.rows.has(path)) continue;
+    copy.name(path, undefined);
+    changes.delete(path);
+  }
+
+  const edits = [...changes.keys()].filter((path) =>
+    scanned.has(path) && !unproven.has(path) && !isHarmless(path, copy, listing, changes)
+  );
+  const retimed = matches.filter(([, status, row]) => status.modifiedNs !== row.modifiedNs).map(([path]) =>
+    path
+  );
+  const doubtful = withOtherParts(copy, [...unproven].filter((path) => changes.has(path)));
+  for (const path of withOtherParts(copy, [...changes.keys()])) {
+    if (!changes.has(path)) changes.set(path, disk.status(path));
+  }
+  const restored = [...reowned].filter((path) => !changes.has(path) && listing.rows.has(path)).sort();
+  return {
+    listing,
+    changes,
+    edits: edits.sort(),
+    unproven: doubtful,
+    retouched: retimed.concat(restored),
+    reowned: restored,
+    known,
+    wasRestored: current === undefined,
+  };
+}
+
+function knownContentOf(copy: WorkingCopy, lastSharedVersion: number): Map<number, KnownContent> {
+  const known = new Map<number, KnownContent>();
+  for (const { inode, version, hashes } of copy.entries()) {
+    if (hashes === undefined || Math.max(version, hashes.newestVersion) > lastSharedVersion) continue;
+    known.set(inode, { version, hashes });
+  }
+  return known;
+}
+
+/** A database that is set aside is usable only with its journal or WAL, and the reverse. */
+function withOtherParts(copy: WorkingCopy, paths: readonly Path[]): Path[] {
+  const hasData = (path: Path): boolean => {
+    const status = copy.disk.status(path);
+    return typeOf(status) === "file" && status!.size > 0;
+  };
+  const parts = paths.flatMap((path) => {
+    const others = partsOf(path).filter((part) => part !== path && copy.byPath.has(part));
+    return others.length > 0 && hasData(path) ? others.filter(hasData) : [];
+  });
+  return [...new Set(paths.concat(parts.flatMap((part) => copy.byPath.get(part)?.paths ?? [])))];
 }
 
 /** A new directory that the cluster also has holds nothing of its own. Its files are compared separately. */
@@ -63,51 +122,43 @@ function isHarmless(path: Path, copy: WorkingCopy, { rows }: Listing, changes: L
     typeOf(rows.get(path)) === "directory";
 }
 
-/** A file may have its old times with new content, as after a power loss, or the reverse. */
-function claimsOfStamps(copy: WorkingCopy, { rows }: Listing, isDoubted: (path: Path) => boolean): Claim[] {
-  const truncations = new Map<number, number>();
-  for (const row of rows.values()) truncations.set(row!.inode, row!.truncated);
-  return copy.entries()
-    // A file that the cluster has deleted or truncated is replaced in any case.
-    .filter(({ type, inode, version }) => type === "file" && (truncations.get(inode) ?? Infinity) <= version)
-    .map(({ paths, inode, version }) => ({ path: paths.find(isDoubted), inode, version }))
-    .filter((claim): claim is Claim => claim.path !== undefined)
-    .toArray();
-}
-
-/** Removes the adopted paths from `changes`, and returns those that have another time than the cluster's. */
-async function adoptEqualFiles(
-  copy: WorkingCopy,
-  tree: StoredTree,
-  turns: Turns,
+/** @param reowned the paths that may match a row with another owner */
+async function findMatches(
+  check: ContentCheck,
   { rows }: Listing,
   changes: LocalChanges,
-): Promise<Path[]> {
-  const candidates: [Path, LocalStatus, FileRow][] = [];
+  known: ReadonlyMap<number, KnownContent>,
+  reowned: ReadonlySet<Path>,
+): Promise<Match[]> {
+  const { disk, turns } = check;
+  const matches: Match[] = [];
+  const claims: Claim[] = [];
   for (const [path, status] of changes) {
     await turns.step();
     const row = rows.get(path);
-    if (status !== undefined && row !== undefined && looksEqual(copy.disk, path, status, row)) {
-      candidates.push([path, status, row]);
-    } else if (status === undefined && row === undefined) {
-      copy.name(path, undefined);
-      changes.delete(path);
+    if (status === undefined || row === undefined || !looksEqual(disk, path, status, row)) continue;
+    if (disk.keepsOwners && !reowned.has(path) && (status.uid !== row.uid || status.gid !== row.gid)) {
+      continue;
     }
+    if (typeOf(row) === "file") claims.push({ path, row, known: known.get(row.inode) });
+    else {matches.push([
+        path,
+        status,
+        row,
+        typeOf(row) === "symlink" ? ChunkHashes.ofLink(disk, path) : new ChunkHashes(),
+      ]);}
   }
-  const claims = candidates.filter(([, status]) => typeOf(status) === "file")
-    .map(([path, , { inode }]): Claim => ({ path, inode, version: Infinity }));
-  const differing = await differingFiles(claims, copy.disk, tree, turns);
-  const equal = candidates.filter(([path]) => !differing.has(path));
-  if (equal.length > 0) adopt(copy, equal, changes);
-  return equal.filter(([, status, row]) => status.modifiedNs !== row.modifiedNs).map(([path]) => path);
+  for await (const { path, status, row, hashes, differing } of check.verdicts(claims, "any difference")) {
+    const scanned = changes.get(path);
+    const isStable = scanned !== undefined && visibleStampOf(scanned) === visibleStampOf(status);
+    if (isStable && differing.size === 0) matches.push([path, status, row, hashes]);
+  }
+  return matches;
 }
 
 /** An inode gets one entry, and so does a local file. Names that are linked differently here are created again. */
-function adopt(
-  copy: WorkingCopy,
-  equal: readonly [Path, LocalStatus, FileRow][],
-  changes: LocalChanges,
-): void {
+function adopt(copy: WorkingCopy, matches: readonly Match[], changes: LocalChanges): void {
+  if (matches.length === 0) return;
   const byInode = new Map<number, Entry>();
   const identities = new Set<string>();
   const remember = (entry: Entry): void => {
@@ -115,13 +166,11 @@ function adopt(
     identities.add(entry.identity);
   };
   for (const [path, entry] of copy.byPath) if (!changes.has(path)) remember(entry);
-  for (const [path, status, row] of equal) {
+  for (const [path, status, row, hashes] of matches) {
     let entry = byInode.get(row.inode);
     if (entry?.identity !== status.identity) {
       const isTaken = entry !== undefined || identities.has(status.identity);
-      entry = new Entry(isTaken ? NO_INODE : row.inode, typeOf(row)!);
-      Object.assign(entry, { version: row.version, truncated: row.truncated });
-      entry.accept(status);
+      entry = Entry.equalTo(row, isTaken ? NO_INODE : row.inode, status, hashes);
       remember(entry);
     }
     copy.name(path, entry);
@@ -132,7 +181,6 @@ function adopt(
 function looksEqual(disk: LocalDirectory, path: Path, status: LocalStatus, row: FileRow): boolean {
   const type = typeOf(status);
   if (type !== typeOf(row) || (status.mode & 0o777) !== (row.mode & 0o777)) return false;
-  if (disk.keepsOwners && (status.uid !== row.uid || status.gid !== row.gid)) return false;
   if (type === "directory") return status.mode === row.mode;
   return type === "file" ? status.size === row.size : disk.readLink(path) === row.target;
 }

@@ -2,9 +2,11 @@ import { mountOptionsText } from "../../base/names/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
 import type { Lease } from "../lease.ts";
 import { RemoteDatabase, retrying } from "../remote_database.ts";
-import { DirectoryError } from "./errors.ts";
+import { compare, type Comparison } from "./comparison.ts";
+import { DirectoryError, listed } from "./errors.ts";
 import { Exclusions } from "./exclusions.ts";
 import { Follower } from "./follower.ts";
+import { repairLeftovers } from "./leftovers.ts";
 import { Manifest } from "./manifest.ts";
 import type { DirectoryPorts } from "./ports.ts";
 import { SetAside } from "./set_aside.ts";
@@ -62,6 +64,29 @@ export class DirectoryState {
     return new DirectoryError(
       `${this.record.database} has no complete copy of the files; check --url, or finish the import or upload ` +
         "on the machine that has them",
+    );
+  }
+
+  compare(): Promise<Comparison> {
+    return compare(this.copy, this.tree, this.turns, this.manifest.lastStop === "power loss");
+  }
+
+  /** Makes the directory equal to the cluster's, and sets aside what differs. It must be marked as in use. */
+  async replaceLocalChanges(comparison: Comparison): Promise<void> {
+    try {
+      const rest = this.manifest.lastStop === "clean" ? comparison : await repairLeftovers(this, comparison);
+      await this.follower.apply(rest, "set aside");
+    } finally {
+      this.setAside.finishPass();
+    }
+    this.reportRestoredOwners(comparison);
+  }
+
+  reportRestoredOwners({ reowned }: Pick<Comparison, "reowned">): void {
+    if (reowned.length === 0) return;
+    this.ports.report(
+      `Warning: restored the owners that the cluster has for ${listed(reowned)}. To change an owner, ` +
+        `run chown on the running owner, or run it here and then: ${this.ports.commandTo("upload")}`,
     );
   }
 

@@ -1,83 +1,107 @@
-/** Gives local files the content and the attributes of their rows. */
-import { crc32 } from "../../codec/crc32.ts";
+import { assertDefined } from "../../base/assert.ts";
+import { ChunkHistory, LARGE_FILE_BYTES } from "./chunk_changes.ts";
+import { chunkCountOf } from "./chunk_hashes.ts";
+import { ChunkReader } from "./content_check.ts";
+import type { Entry } from "./entry.ts";
 import { ChangedUnderneath } from "./errors.ts";
-import type { LocalDirectory, LocalFile } from "./ports.ts";
-import { CHUNK_BYTES, type FileRow, textOfPath } from "./stored_format.ts";
-import type { Chunk, StoredTree } from "./stored_tree.ts";
+import { dataOf, HashedFile } from "./hashed_file.ts";
+import type { LocalDirectory } from "./ports.ts";
+import { type FileRow, SET_ID_BITS } from "./stored_format.ts";
+import type { ChunkRange, StoredTree } from "./stored_tree.ts";
 import type { Turns } from "./turns.ts";
-import type { Entry } from "./working_copy.ts";
 
-/** The mount ignores a file's set-ID bits, but the disk under it would not. */
-const SET_ID_BITS = 0o6000;
+type Wanted = readonly [Entry, FileRow];
+type FileRange = ChunkRange & { readonly entry: Entry };
 
-/** An entry is valid after each step, so a failed download continues with the files that it had not finished. */
-export async function download(
-  wanted: readonly (readonly [Entry, FileRow])[],
-  disk: LocalDirectory,
-  tree: StoredTree,
-  turns: Turns,
-  onProgress: () => void,
-): Promise<void> {
-  const files = wanted.filter(([entry, row]) => entry.type === "file" && entry.version !== row.version);
-  for (const [entry, { truncated }] of files) {
-    // The deleted chunks are not recorded.
-    if (truncated <= entry.version) continue;
-    entry.version = 0;
-    edit(disk, entry, (file) => file.truncate(0));
-  }
-  const ranges = files.map(([{ inode, version }]) => ({ inode, after: version }));
-  for await (const page of tree.chunks(ranges, "content")) {
-    for (const [index, chunks] of Map.groupBy(page, ({ file }) => file)) {
-      await turns.step();
-      const [entry] = files[index]!;
-      if (!chunks.every(({ data, checksum }) => data instanceof Uint8Array && crc32(data) === checksum)) {
-        throw tree.corrupt(`a chunk of ${textOfPath(entry.paths[0]!)} has a wrong checksum`);
+/** Gives local files the content and the attributes of their rows. Its cost follows what has changed. */
+export class Download {
+  constructor(
+    readonly disk: LocalDirectory,
+    readonly tree: StoredTree,
+    readonly turns: Turns,
+    readonly onProgress: () => void,
+  ) {}
+
+  /**
+   * An entry is valid after each step, so a failed download continues with the files that it had not finished.
+   * @param since a version up to which the files are known to have every change, or 0
+   */
+  async run(wanted: readonly Wanted[], since: number): Promise<void> {
+    const files = wanted.filter(([entry, row]) => entry.type === "file" && entry.version !== row.version);
+    for await (const page of this.tree.chunks(await this.#prepare(files, since), "content")) {
+      for (const [entry, chunks] of Map.groupBy(page, ({ range }) => range.entry)) {
+        await this.turns.step();
+        this.#edit(entry, (file) => {
+          for (const chunk of chunks) file.put(chunk.number, dataOf(chunk, entry.path, this.tree));
+        });
       }
-      edit(disk, entry, (file, size) => chunks.forEach((chunk) => writeChunk(file, chunk, size)));
+      this.onProgress();
     }
-    onProgress();
+    for (const [entry, row] of wanted) {
+      await this.turns.step();
+      this.#finish(entry, row);
+    }
+    this.onProgress();
   }
-  for (const [entry, row] of wanted) {
-    await turns.step();
-    finish(disk, entry, row);
-  }
-  onProgress();
-}
 
-/** A chunk of zeros is stored without data. Beyond the file's old size, it remains a hole. */
-function writeChunk(file: LocalFile, { number, data }: Chunk, oldSize: number): void {
-  const at = number * CHUNK_BYTES;
-  file.writeAt(
-    data!.length > 0 ? data! : new Uint8Array(Math.max(0, Math.min(CHUNK_BYTES, oldSize - at))),
-    at,
-  );
-}
-
-function finish(disk: LocalDirectory, entry: Entry, row: FileRow): void {
-  const path = entry.paths[0]!;
-  const status = disk.status(path);
-  if (!entry.resembles(status)) throw new ChangedUnderneath(path);
-  if (entry.type === "file" && status!.size !== row.size) {
-    edit(disk, entry, (file) => file.truncate(row.size));
+  /** Removes the local chunks that the cluster has deleted, and returns where the files' new chunks are. */
+  async #prepare(files: readonly Wanted[], since: number): Promise<FileRange[]> {
+    const large = files.filter(([{ version }, { size }]) => version > 0 && size >= LARGE_FILE_BYTES);
+    const oldest = Math.max(since, Math.min(...large.map(([{ version }]) => version)));
+    const history = new ChunkHistory(large.length === 0 ? [] : await this.tree.chunkChanges(oldest));
+    const ranges: FileRange[][] = [];
+    const shortened: Wanted[] = [];
+    for (const [entry, row] of files) {
+      const whole = { entry, inode: entry.inode, after: entry.version };
+      const changed = history.between(entry.inode, entry.version, row.version);
+      const cut = changed?.cut;
+      if (cut !== undefined) this.#edit(entry, (file) => file.cut(cut));
+      if (changed === undefined && row.truncated > entry.version) shortened.push([entry, row]);
+      ranges.push(changed?.runs.map((run) => ({ ...whole, run })) ?? [whole]);
+    }
+    await this.#clearDeleted(shortened);
+    return ranges.flat();
   }
-  try {
-    disk.setAttributes(path, entry.type === "file" ? { ...row, mode: row.mode & ~SET_ID_BITS } : row);
-  } finally {
-    entry.accept(disk.status(path)!);
-  }
-  entry.version = row.version;
-  entry.truncated = row.truncated;
-}
 
-/** Checks the file first, because its new stamp would hide another program's change. */
-function edit(disk: LocalDirectory, entry: Entry, work: (file: LocalFile, size: number) => void): void {
-  const path = entry.paths[0]!;
-  using file = disk.open(path, "write");
-  const status = file.status();
-  if (!entry.resembles(status)) throw new ChangedUnderneath(path);
-  try {
-    work(file, status.size);
-  } finally {
-    entry.accept(file.status());
+  /** Without a list of changes, only a scan shows which chunks were deleted before a file was extended again. */
+  async #clearDeleted(shortened: readonly Wanted[]): Promise<void> {
+    const sizeOf = ([entry, row]: Wanted): number =>
+      Math.min(row.size, this.disk.status(entry.path)?.size ?? 0);
+    const files = shortened.filter((file) => sizeOf(file) > 0);
+    const chunks = new ChunkReader(this.tree, files.map(([{ inode }]) => inode));
+    for (const [index, [entry, row]] of files.entries()) {
+      const count = chunkCountOf(sizeOf([entry, row]));
+      for (let number = 0; number < count; number++) {
+        await this.turns.step();
+        if (await chunks.find(index, number) === undefined) this.#edit(entry, (file) => file.clear(number));
+      }
+    }
+  }
+
+  #finish(entry: Entry, row: FileRow): void {
+    const { disk } = this;
+    const { path } = entry;
+    const status = disk.status(path);
+    if (!entry.resembles(status)) throw new ChangedUnderneath(path);
+    if (entry.type === "file" && status.size !== row.size) this.#edit(entry, (file) => file.resize(row.size));
+    try {
+      disk.setAttributes(path, entry.type === "file" ? { ...row, mode: row.mode & ~SET_ID_BITS } : row);
+    } finally {
+      entry.accept(assertDefined(disk.status(path), "downloaded file"));
+    }
+    entry.finishDownload(row);
+  }
+
+  /** Checks the file first, because its new stamp would hide another program's change. */
+  #edit(entry: Entry, work: (file: HashedFile) => void): void {
+    using file = this.disk.open(entry.path, "write");
+    if (!entry.resembles(file.status())) throw new ChangedUnderneath(entry.path);
+    const hashes = assertDefined(entry.hashes, "hashes of a downloaded file");
+    hashes.newestVersion = this.tree.version;
+    try {
+      work(new HashedFile(file, hashes));
+    } finally {
+      entry.accept(file.status());
+    }
   }
 }

@@ -1,13 +1,15 @@
+import { assertDefined } from "../../base/assert.ts";
+import { ChunkHashes } from "./chunk_hashes.ts";
 import { compare, type Comparison } from "./comparison.ts";
-import { FILES_PER_QUERY } from "./content_check.ts";
-import { download } from "./download.ts";
+import { Download } from "./download.ts";
+import { Entry, stampOf } from "./entry.ts";
 import { ChangedUnderneath, DirectoryError } from "./errors.ts";
 import { PRIVATE } from "./exclusions.ts";
 import type { SetAside } from "./set_aside.ts";
 import { type FileRow, joinPath, parentOf, type Path, textOfPath, TOP, typeOf } from "./stored_format.ts";
-import { Diverged, type Head, type Listing, type StoredTree } from "./stored_tree.ts";
+import { Diverged, type Head, type Listing, RANGES_PER_QUERY, type StoredTree } from "./stored_tree.ts";
 import type { Turns } from "./turns.ts";
-import { Entry, type WorkingCopy } from "./working_copy.ts";
+import type { WorkingCopy } from "./working_copy.ts";
 
 /** A file waits here between losing its old name and getting its new one. */
 const MOVING = `${PRIVATE}/moving`;
@@ -25,10 +27,10 @@ export class Follower {
   readonly #tree: StoredTree;
   readonly #setAside: SetAside;
   readonly #turns: Turns;
-  readonly #onProgress: () => void;
+  readonly #download: Download;
 
   constructor(copy: WorkingCopy, tree: StoredTree, setAside: SetAside, turns: Turns, onProgress: () => void) {
-    this.#onProgress = onProgress;
+    this.#download = new Download(copy.disk, tree, turns, onProgress);
     this.#copy = copy;
     this.#tree = tree;
     this.#setAside = setAside;
@@ -45,7 +47,9 @@ export class Follower {
         const listing = this.version === undefined ? undefined : await this.#tree.listChanges(this.version);
         if (listing !== undefined) {
           check(listing.head);
-          await this.#update(listing, this.#outdated(listing, listing.rows.keys()));
+          const paths = this.#outdated(listing, listing.rows.keys());
+          this.#requireUntouched(paths);
+          await this.#update(listing, paths);
           return listing.head;
         }
         this.version = undefined;
@@ -63,13 +67,14 @@ export class Follower {
 
   /** Downloads whatever a comparison found missing. Local changes that are kept lose their entries. */
   async apply(
-    { listing, changes, retouched }: Comparison,
+    { listing, changes, retouched, unproven }: Comparison,
     localChanges: "set aside" | "keep",
   ): Promise<void> {
     const { rows } = listing;
     this.version = undefined;
-    for (const path of changes.keys()) this.#copy.name(path, undefined);
-    const paths = new Set([...this.#outdated(listing, rows.keys()), ...retouched, ...changes.keys()]);
+    const foreign = [...changes.keys(), ...unproven];
+    for (const path of foreign) this.#copy.name(path, undefined);
+    const paths = new Set([...this.#outdated(listing, rows.keys()), ...retouched, ...foreign]);
     for (const path of this.#copy.byPath.keys()) if (!rows.has(path)) paths.add(path);
     // Changing a name changes its directory's time.
     for (const path of [...paths]) if (rows.has(parentOf(path))) paths.add(parentOf(path));
@@ -80,10 +85,17 @@ export class Follower {
   }
 
   #outdated({ rows }: Listing, paths: Iterable<Path>): Path[] {
-    return [...paths].filter((path) => {
-      const [entry, row] = [this.#copy.byPath.get(path), rows.get(path)];
-      return entry?.inode !== row?.inode || entry?.version !== row?.version;
-    });
+    return [...paths].filter((path) => !this.#copy.isAt(path, rows.get(path)));
+  }
+
+  /** Only the change time reveals an edit that keeps a file's size and time. The pass itself may change it later. */
+  #requireUntouched(paths: readonly Path[]): void {
+    for (const path of paths) {
+      const [entry, status] = [this.#copy.byPath.get(path), this.#copy.disk.status(path)];
+      if (entry !== undefined && entry.stamp !== (status && stampOf(status))) {
+        throw new ChangedUnderneath(path);
+      }
+    }
   }
 
   async #update(listing: Listing, paths: Path[]): Promise<void> {
@@ -98,9 +110,8 @@ export class Follower {
       ];
       // Directories come last, because their modes may forbid access.
       wanted.reverse();
-      for (let at = 0; at < wanted.length; at += FILES_PER_QUERY) {
-        const group = wanted.slice(at, at + FILES_PER_QUERY);
-        await download(group, this.#copy.disk, this.#tree, this.#turns, this.#onProgress);
+      for (let at = 0; at < wanted.length; at += RANGES_PER_QUERY) {
+        await this.#download.run(wanted.slice(at, at + RANGES_PER_QUERY), this.version ?? 0);
       }
     } finally {
       this.#setAside.finishPass();
@@ -169,7 +180,7 @@ export class Follower {
     copy.name(path, undefined);
     // Removing a link changes the stamp of the others.
     const remaining = entry?.paths[0] === undefined ? undefined : copy.disk.status(entry.paths[0]);
-    if (entry?.resembles(remaining)) entry.accept(remaining!);
+    if (entry?.resembles(remaining)) entry.accept(remaining);
   }
 
   /** Its replicated files are gone by now, but it may hold excluded ones. */
@@ -198,8 +209,9 @@ export class Follower {
     } else if (disk.status(path) === undefined) {
       disk.makeDirectory(path);
     }
-    const entry = holder ?? new Entry(row.inode, type);
-    entry.accept(disk.status(path)!);
+    const entry = holder ?? Entry.empty(row.inode, type);
+    const hashes = type === "symlink" ? ChunkHashes.ofLink(disk, path) : entry.hashes;
+    entry.accept(assertDefined(disk.status(path), "new file"), hashes);
     holders.set(row.inode, entry);
     this.#copy.name(path, entry);
   }

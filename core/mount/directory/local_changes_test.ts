@@ -109,7 +109,7 @@ Deno.test("only an upload changes the patterns or the named databases", () =>
     ]);
   }));
 
-Deno.test("a copied directory is adopted without a download, and gets the cluster's times and links", () =>
+Deno.test("a copied directory is adopted after one comparison, and gets the cluster's times and links", () =>
   withMachines(async (a, b) => {
     await run(a, async (files) => {
       await fill(files);
@@ -131,7 +131,11 @@ Deno.test("a copied directory is adopted without a download, and gets the cluste
     await b.mount();
     deepStrictEqual(b.disk.describe(), a.disk.describe());
     strictEqual(b.disk.status("dir")!.modifiedNs, a.disk.status("dir")!.modifiedNs);
-    deepStrictEqual([b.kept, b.downloaded], [{}, "key".length]);
+    deepStrictEqual(b.kept, {});
+    await b.crash();
+    [b.disk.bootId, b.downloaded] = ["rebooted", 0];
+    await b.mount();
+    strictEqual(b.downloaded, 0);
   }));
 
 Deno.test("random local changes are either uploaded whole or set aside, while another machine also writes", async () => {

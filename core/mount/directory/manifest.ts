@@ -3,11 +3,13 @@ import { Buffer } from "node:buffer";
 import { sleep } from "../../base/async/sleep.ts";
 import { messageOf } from "../../base/thrown.ts";
 import type { MountRecord } from "../../service/mounts.ts";
+import { ChunkHashes } from "./chunk_hashes.ts";
+import { Entry } from "./entry.ts";
 import { DirectoryError } from "./errors.ts";
 import { PRIVATE } from "./exclusions.ts";
 import type { DirectoryPorts, LocalDirectory } from "./ports.ts";
 import { type Path, type Position, typeOf } from "./stored_format.ts";
-import { Entry, type WorkingCopy } from "./working_copy.ts";
+import type { WorkingCopy } from "./working_copy.ts";
 
 const MANIFEST = `${PRIVATE}/manifest-1.json`;
 /** An empty file, followed by a boot ID, that exists from the start of a mount until its clean stop. */
@@ -19,6 +21,7 @@ const TICK_MS = 30;
 /** A change is saved after this delay, which keeps the cost near 1% of a core for any number of paths. */
 const SAVE_DELAY_MS = 2_000;
 const SAVE_DELAY_MS_PER_PATH = 0.3;
+const SAVE_DELAY_MS_PER_HASH = 0.01;
 
 type SavedEntry = [
   inode: number,
@@ -29,10 +32,17 @@ type SavedEntry = [
   ...paths: Path[],
 ];
 
+/** Release 0.10.0 has only the first three fields. It drops the others when it saves, so they are never outdated. */
 interface Saved {
   readonly record: MountRecord;
   readonly position: Position;
   readonly entries: readonly SavedEntry[];
+  /** The files that had unsent changes. They have no stamp, but their hashes show what the cluster has had. */
+  readonly changing: readonly SavedEntry[];
+  /** For each of `entries` and then `changing`, its encoded `ChunkHashes`, if they are known. */
+  readonly hashes: readonly (string | null)[];
+  /** The last positions of earlier writers. */
+  readonly earlier: readonly Position[];
 }
 
 /** After a `crash` of the mount, the disk has all of its writes. After a `power loss`, it may lack any. */
@@ -49,6 +59,8 @@ export function lastRecordOf(disk: LocalDirectory): MountRecord | undefined {
  */
 export class Manifest {
   readonly lastStop: LastStop = "clean";
+  /** The options with which the entries were saved. */
+  readonly lastRecord: MountRecord | undefined;
   readonly #copy: WorkingCopy;
   readonly #record: MountRecord;
   readonly #ports: DirectoryPorts;
@@ -56,6 +68,7 @@ export class Manifest {
   #cancelSave: (() => void) | undefined;
   #isClosed = false;
   #hasFailed = false;
+  #hashCount = 0;
 
   /** Fills the working copy, unless the directory was last used with another database. */
   constructor(copy: WorkingCopy, record: MountRecord, ports: DirectoryPorts) {
@@ -69,9 +82,13 @@ export class Manifest {
       this.lastStop = markers.every((path) => path === this.#inUse) ? "crash" : "power loss";
     }
     if (saved === undefined) return;
-    copy.position = saved.position;
-    for (const [inode, type, version, truncated, stamp, ...paths] of saved.entries) {
-      const entry = Object.assign(new Entry(inode, type), { version, truncated, stamp });
+    this.lastRecord = saved.record;
+    copy.history = [...saved.earlier, saved.position];
+    const all = saved.entries.concat(saved.changing);
+    for (const [index, [inode, type, version, truncated, stamp, ...paths]] of all.entries()) {
+      const encoded = saved.hashes[index];
+      const hashes = typeof encoded === "string" ? ChunkHashes.decode(encoded) : undefined;
+      const entry = new Entry({ inode, type, version, truncated, stamp, hashes });
       for (const path of paths) copy.name(path, entry);
     }
   }
@@ -99,7 +116,8 @@ export class Manifest {
 
   saveSoon(): void {
     if (this.#isClosed) return;
-    const delayMs = SAVE_DELAY_MS + SAVE_DELAY_MS_PER_PATH * this.#copy.byPath.size;
+    const delayMs = SAVE_DELAY_MS + SAVE_DELAY_MS_PER_PATH * this.#copy.byPath.size +
+      SAVE_DELAY_MS_PER_HASH * this.#hashCount;
     this.#cancelSave ??= this.#ports.clock.after(delayMs, () => {
       this.#cancelSave = undefined;
       void this.#saveOrWarn();
@@ -165,12 +183,20 @@ export class Manifest {
     const candidates = [...copy.entries()];
     const stamps = candidates.map(({ stamp }) => stamp);
     await sleep(this.#ports.clock, TICK_MS);
-    const entries = candidates
-      .filter(({ stamp, paths }, index) => stamp !== "" && stamp === stamps[index] && paths.length > 0)
-      .map((
-        each,
-      ): SavedEntry => [each.inode, each.type, each.version, each.truncated, each.stamp, ...each.paths]);
-    const saved: Saved = { record: this.#record, position: copy.position, entries };
+    const named = candidates.filter(({ paths }) => paths.length > 0);
+    const settled = new Set(candidates.filter(({ stamp }, index) => stamp !== "" && stamp === stamps[index]));
+    const entries = named.filter((entry) => settled.has(entry));
+    const changing = named.filter((entry) => !settled.has(entry) && entry.type === "file");
+    const all = entries.concat(changing);
+    this.#hashCount = all.reduce((sum, { hashes }) => sum + (hashes?.count ?? 0), 0);
+    const saved: Saved = {
+      record: this.#record,
+      position: copy.position,
+      entries: entries.map((entry) => savedEntryOf(entry, entry.stamp)),
+      changing: changing.map((entry) => savedEntryOf(entry, "")),
+      hashes: all.map(({ hashes }) => hashes?.encode() ?? null),
+      earlier: copy.history.slice(0, -1),
+    };
     const temporary = `${MANIFEST}.new`;
     copy.makeDirectories(PRIVATE);
     using file = copy.disk.open(temporary, copy.disk.status(temporary) === undefined ? "create" : "write");
@@ -188,17 +214,32 @@ export class Manifest {
   }
 }
 
+function savedEntryOf({ inode, type, version, truncated, paths }: Entry, stamp: string): SavedEntry {
+  return [inode, type, version, truncated, stamp, ...paths];
+}
+
 function load(disk: LocalDirectory): Saved | undefined {
   if (disk.status(MANIFEST) === undefined) return undefined;
   using file = disk.open(MANIFEST, "read");
   const bytes = Buffer.alloc(file.status().size);
   file.readAt(bytes, 0);
   try {
-    const { record: { database, excludes, named }, position, entries }: Saved = JSON.parse(bytes.toString());
+    const {
+      record: { database, excludes, named },
+      position,
+      entries,
+      changing = [],
+      hashes = [],
+      earlier = [],
+    } = JSON.parse(bytes.toString());
+    for (const text of hashes) if (text !== null) ChunkHashes.decode(text);
     return {
       record: { database, excludes: [...excludes], named: [...named] },
       position,
       entries: [...entries],
+      changing: [...changing],
+      hashes: [...hashes],
+      earlier: [...earlier],
     };
   } catch (cause) {
     throw new DirectoryError(

@@ -88,7 +88,8 @@ export class PageSql {
     return Number(this.#connection.changes());
   }
 
-  async commit(): Promise<void> {
+  /** @returns the number of bytes that were replicated */
+  async commit(): Promise<number> {
     const [pageSize, pageCount] = [this.#pageSize, this.#pageCount];
     const pageNumbers = [...this.#changed.keys()].filter((page) => page <= pageCount).sort((a, b) => a - b);
     const read = (index: number, into: Uint8Array): void => into.set(this.#changed.get(pageNumbers[index]!)!);
@@ -97,6 +98,7 @@ export class PageSql {
       this.#spare.push(page);
     }
     this.#changed.clear();
+    return pageNumbers.length * pageSize;
   }
 
   close(): void {

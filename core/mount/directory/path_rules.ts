@@ -2,7 +2,11 @@
 import { LIMITS } from "../../base/limits.ts";
 import { listed, Rejection } from "./errors.ts";
 import type { LocalDirectory } from "./ports.ts";
-import { joinPath, parentOf, type Path, textOfPath, TOP } from "./stored_format.ts";
+import { joinPath, parentOf, type Path, textOfPath, TOP, typeOf } from "./stored_format.ts";
+
+/** Linux cannot resolve a path with a longer name or with more symbolic links. */
+const NAME_BYTES_MAX = 255;
+const LINKS_MAX = 40;
 
 export function requirePathLength(path: Path): void {
   if (path.length <= LIMITS.mountPathBytesMax) return;
@@ -31,18 +35,27 @@ export function requirePathCount(count: number): void {
   );
 }
 
-/** Whether a symbolic link's target is outside the directory, judging by its text alone. */
+/** Whether a symbolic link's target is outside the directory, even if only through other links. */
 export function leavesDirectory(disk: LocalDirectory, path: Path): boolean {
-  let target = disk.readLink(path);
   let resolved = parentOf(path);
-  if (target.startsWith("/")) {
-    if (!`${target}/`.startsWith(`${disk.path}/`)) return true;
-    [resolved, target] = [TOP, target.slice(disk.path.length)];
-  }
-  for (const name of target.split("/")) {
+  let remaining = [path.slice(path.lastIndexOf("/") + 1)];
+  let linkCount = 0;
+  for (let name = remaining.shift(); name !== undefined; name = remaining.shift()) {
+    if (name === "" || name === ".") continue;
     if (name === ".." && resolved === TOP) return true;
-    if (name === "..") resolved = parentOf(resolved);
-    else if (name !== "" && name !== ".") resolved = joinPath(resolved, name);
+    const next = name === ".." ? parentOf(resolved) : joinPath(resolved, name);
+    if (name.length > NAME_BYTES_MAX) return false;
+    if (typeOf(disk.status(next)) !== "symlink") {
+      resolved = next;
+      continue;
+    }
+    if (++linkCount > LINKS_MAX) return false;
+    let target = disk.readLink(next);
+    if (target.startsWith("/")) {
+      if (!`${target}/`.startsWith(`${disk.path}/`)) return true;
+      [resolved, target] = [TOP, target.slice(disk.path.length)];
+    }
+    remaining = target.split("/").concat(remaining);
   }
   return false;
 }

@@ -29,6 +29,8 @@ export interface LocalStatus extends Attributes {
   readonly identity: string;
   /** The local disk's number for the file. */
   readonly inode: bigint;
+  /** The number of its names. */
+  readonly links: number;
   /** The time of the last change to the content or the attributes, which a user cannot set. */
   readonly changedNs: bigint;
   /** Whether another file system is attached here. */
@@ -59,6 +61,7 @@ export interface LocalDirectory {
   removeDirectory(path: Path): void;
   /** Sets everything but the size, and sets the owner only if `keepsOwners`. */
   setAttributes(path: Path, attributes: Attributes): void;
+  freeBytes(): number;
   /** Makes a directory's names durable. */
   syncDirectory(path: Path): Promise<void>;
   /** Makes every change so far durable. */

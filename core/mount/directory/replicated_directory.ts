@@ -4,11 +4,12 @@ import type { MountRecord, MountRequest } from "../../service/mounts.ts";
 import type { Lease } from "../lease.ts";
 import { type ChangeGuard, StandbyGuard } from "./change_guard.ts";
 import { ChangeTracker } from "./change_tracker.ts";
-import { compare } from "./comparison.ts";
+import { CommitGuard } from "./commit_guard.ts";
 import { DirectoryState } from "./directory_state.ts";
 import { DirectoryError } from "./errors.ts";
 import { decideStart, type ImportOptions, type Start } from "./first_copy.ts";
-import { describeEdits } from "./local_changes.ts";
+import { editsError } from "./local_changes.ts";
+import { adoptOptions } from "./option_changes.ts";
 import { leavesDirectory, outsideLinksMessage } from "./path_rules.ts";
 import type { DirectoryPorts } from "./ports.ts";
 import type { TrackedTree } from "./tracked_tree.ts";
@@ -54,6 +55,7 @@ export class ReplicatedDirectory {
 
   /** Checks the local files, and downloads the cluster's. Call this before acquiring the lease. */
   async prepare(): Promise<void> {
+    await adoptOptions(this.#state);
     const start = await decideStart(this.#state, this.#options);
     if (start === "follow") await this.#startFollowing();
     this.#start = start;
@@ -97,7 +99,7 @@ export class ReplicatedDirectory {
     if (state.setAside.count() > 0) {
       ports.report("Warning: .walraft/set-aside has files; review and delete them");
     }
-    return new ChangeTracker(this.#tracked, ports);
+    return new CommitGuard(new ChangeTracker(this.#tracked, ports), this.#tracked);
   }
 
   /** Resolves when the cluster has every change so far. Each commit of a named database must wait for this. */
@@ -115,18 +117,15 @@ export class ReplicatedDirectory {
   }
 
   async #startFollowing(): Promise<void> {
-    const { copy, tree, turns, manifest, follower, requireFollowable, ports } = this.#state;
-    const comparison = await compare(copy, tree, turns, manifest.lastStop === "power loss");
-    requireFollowable(comparison.listing.head);
+    const state = this.#state;
+    const { manifest } = state;
+    const comparison = await state.compare();
+    state.requireFollowable(comparison.listing.head);
     if (manifest.lastStop === "clean" && !this.#isInUse && comparison.edits.length > 0) {
-      throw new DirectoryError(
-        `it has changes that the cluster lacks (${describeEdits(copy, comparison)}). ` +
-          `To keep them, run: ${ports.commandTo("upload")}\n` +
-          `To use the cluster's files instead, run: ${ports.commandTo("set-aside")}`,
-      );
+      throw editsError(state, comparison);
     }
     await this.#markInUse();
-    await follower.apply(comparison, "set aside");
+    await state.replaceLocalChanges(comparison);
     await manifest.settle();
   }
 

@@ -8,6 +8,7 @@ import { ChangedUnderneath, isFull, Rejection } from "./errors.ts";
 import type { DirectoryPorts } from "./ports.ts";
 import type { TreeWriter } from "./tree_writer.ts";
 import type { WorkingCopy } from "./working_copy.ts";
+import { WriteCosts } from "./write_costs.ts";
 
 /** Writers wait above this. A batch then usually fits in one part, and need not queue with large transactions. */
 export const BACKLOG_BYTES = 768 * 1024;
@@ -22,6 +23,7 @@ export class Shipper {
   readonly #writer: TreeWriter;
   readonly #ports: DirectoryPorts;
   readonly #onShipped: () => void;
+  readonly #costs: WriteCosts;
   #lastInode: number;
   /** The batch in flight. It may only free deleted files, which nothing has to wait for. */
   #current: { readonly done: Promise<void>; readonly hasChanges: boolean } | undefined;
@@ -44,6 +46,7 @@ export class Shipper {
     this.#lastInode = lastInode;
     this.#ports = ports;
     this.#onShipped = onShipped;
+    this.#costs = new WriteCosts(ports);
     void writer.remote.lease.ended.then(() => {
       this.#isStopped = true;
       this.#cancelTimer?.();
@@ -138,13 +141,13 @@ export class Shipper {
   async #ship(backlog: Backlog, isAwaited: boolean): Promise<void> {
     const copy = this.#copy;
     const batch = new Batch(copy, backlog, copy.position.version + 1, this.#lastInode);
-    await this.#writer.commit(batch, backlog.droppedInodes, isAwaited);
+    const bytes = await this.#writer.commit(batch, backlog.droppedInodes, isAwaited);
     const { version } = batch;
     copy.position = { version, writer: this.#writer.id };
-    for (const [entry, stamp] of batch.stamps) {
-      entry.version = version;
-      if (!this.#backlog.files.has(entry)) entry.stamp = stamp;
+    for (const [entry, shipment] of batch.shipments) {
+      entry.finishShipment(version, shipment, this.#backlog.files.has(entry));
     }
+    this.#costs.noteBatch(batch.chunkCounts, bytes);
     if (this.isFailing) this.#ports.report("The directory's files are being replicated again");
     this.#failure = undefined;
     this.#onShipped();

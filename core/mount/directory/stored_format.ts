@@ -12,7 +12,8 @@ export const CHUNK_BITS = 28;
  * - `files` has a row for each path below the top. Hard links have the same inode, which is never reused.
  *   `truncated` is the last version that made the file shorter.
  * - `chunks` has the content. Bytes that no chunk holds are zeros. `checksum` is the CRC-32 of `data`.
- * - `changes` lists the paths of recent versions as a JSON array of hex strings, or NULL if there were too many.
+ * - `changes` lists the paths of recent versions as hex strings in a JSON array or object, or NULL if there were
+ *   too many. See `chunk_changes.ts`.
  * - `writers` has a random ID and the options of each mount that has written.
  * - `garbage` lists the inodes that have chunks but no path.
  */
@@ -35,6 +36,8 @@ export const TOP: Path = "";
 
 export const FileType = { file: 0o100000, directory: 0o40000, symlink: 0o120000 } as const;
 const TYPE_BITS = 0o170000;
+/** The mount ignores a file's set-ID bits, but the disk under it would not. */
+export const SET_ID_BITS = 0o6000;
 
 /** A version with its writer. After a restore, another writer may use the same version again. */
 export interface Position {

@@ -1,7 +1,8 @@
 import { Buffer } from "node:buffer";
-import { assert } from "../../base/assert.ts";
+import { assert, assertDefined } from "../../base/assert.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { MountRecord } from "../../service/mounts.ts";
+import type { Run, StoredChange } from "./chunk_changes.ts";
 import { DirectoryError } from "./errors.ts";
 import type { ClusterQueries } from "./ports.ts";
 import {
@@ -19,6 +20,8 @@ import {
 /** A query returns at most 4 MiB of content, so an interrupted download repeats little. */
 const CHUNKS_PER_QUERY = 128;
 const CHECKSUMS_PER_QUERY = 8_192;
+export const RANGES_PER_QUERY = 500;
+const ALL_CHUNKS: Run = [0, 2 ** CHUNK_BITS];
 
 export interface Head extends Position {
   readonly lastInode: number;
@@ -37,9 +40,17 @@ export interface Listing {
   readonly rows: ReadonlyMap<Path, FileRow | undefined>;
 }
 
-export interface Chunk {
-  /** The file's index among those that were requested. */
-  readonly file: number;
+/** The chunks of an inode that are newer than a version. */
+export interface ChunkRange {
+  readonly inode: number;
+  readonly after: number;
+  /** The default is the whole file. */
+  readonly run?: Run;
+}
+
+export interface Chunk<Range = unknown> {
+  /** The requested range that it is in. */
+  readonly range: Range;
   readonly number: number;
   readonly version: number;
   readonly checksum: number;
@@ -76,6 +87,11 @@ export class StoredTree {
     this.#reader = reader;
   }
 
+  /** The version of the newest snapshot that was read. */
+  get version(): number {
+    return this.#reader.position.version;
+  }
+
   /** Returns undefined if the database is missing or was never written. It leaves the position as it is. */
   async head(): Promise<Head | undefined> {
     if (!await this.#queries.pageCountOf(this.database)) return undefined;
@@ -105,39 +121,63 @@ export class StoredTree {
     return listing.head.hasChanges ? listing : undefined;
   }
 
-  /** Yields pages of the chunks that are newer than each file's `after`, in the order of the files and their bytes. */
-  async *chunks(
-    files: readonly { readonly inode: number; readonly after: number }[],
+  /** Yields pages of chunks, in the order of the ranges and their bytes. */
+  async *chunks<Range extends ChunkRange>(
+    ranges: readonly Range[],
     wanted: "content" | "checksums",
-  ): AsyncGenerator<readonly Chunk[]> {
+  ): AsyncGenerator<readonly Chunk<Range>[]> {
     const limit = wanted === "content" ? CHUNKS_PER_QUERY : CHECKSUMS_PER_QUERY;
     // An ORDER BY would read every remaining chunk for each page. CROSS JOIN gives the same order.
-    const sql = `SELECT w.key + ?5 AS file, c.key & ${2 ** CHUNK_BITS - 1} AS number, version, checksum,
+    const sql = `SELECT w.key + ?5 AS "range", c.key & ${2 ** CHUNK_BITS - 1} AS number, version, checksum,
         length(data) AS length, ${wanted === "content" ? "data" : "NULL"} AS data
       FROM json_each(?4) w CROSS JOIN chunks c
       WHERE c.key >= ((w.value ->> 0) << ${CHUNK_BITS}) + (w.value ->> 2)
-        AND c.key < ((w.value ->> 0) + 1) << ${CHUNK_BITS} AND version > (w.value ->> 1) LIMIT ${limit}`;
-    let next = { file: 0, number: 0 };
-    while (next.file < files.length) {
-      const ranges = files.slice(next.file).map((
-        { inode, after },
+        AND c.key < ((w.value ->> 0) << ${CHUNK_BITS}) + (w.value ->> 3) AND version > (w.value ->> 1) LIMIT ${limit}`;
+    let next = { range: 0, number: 0 };
+    while (next.range < ranges.length) {
+      const asked = ranges.slice(next.range, next.range + RANGES_PER_QUERY).map((
+        { inode, after, run: [first, end] = ALL_CHUNKS },
         i,
-      ) => [inode, after, i === 0 ? next.number : 0]);
+      ) => [inode, after, i === 0 ? Math.max(first, next.number) : first, end]);
+      const following = { range: next.range + asked.length, number: 0 };
       const { version } = this.#reader.position;
-      const { rows } = await this.#read<Chunk>(sql, 6, version, JSON.stringify(ranges), next.file);
-      for (const { file, number, length } of rows) {
+      const { rows } = await this.#read<Chunk<number>>(sql, 6, version, JSON.stringify(asked), next.range);
+      yield rows.map((row) => {
+        const { range: index, number, length } = row;
+        const range = assertDefined(ranges[index], "range of a chunk");
         assert(
-          file > next.file || file === next.file && number >= next.number,
+          index > next.range || index === next.range && number >= next.number,
           "Chunks must arrive in order",
         );
         if (!(length <= CHUNK_BYTES) || number * CHUNK_BYTES >= LIMITS.mountFileBytesMax) {
-          throw this.corrupt(`chunk ${number} of inode ${files[file]!.inode} is invalid`);
+          throw this.corrupt(`chunk ${number} of inode ${range.inode} is invalid`);
         }
-        next = { file, number: number + 1 };
-      }
-      yield rows;
-      if (rows.length < limit) return;
+        next = { range: index, number: number + 1 };
+        return { ...row, range };
+      });
+      if (rows.length < limit) next = following;
     }
+  }
+
+  /** Returns the changes to large files after a version, as far as they are listed. */
+  async chunkChanges(after: number): Promise<StoredChange[]> {
+    const sql = `SELECT version, key FROM changes, json_each(paths)
+      WHERE version > ?3 AND paths GLOB '{*' AND key GLOB '*:*'`;
+    return (await this.#read<StoredChange>(sql, 2, after)).rows;
+  }
+
+  /** Returns a version up to which this database has the same history as the one that had these positions. */
+  async lastSharedVersion(positions: readonly Position[]): Promise<number> {
+    const ends = await this.#query<Position>(
+      `SELECT writer, version FROM (SELECT writer, coalesce(
+          lead(first_version) OVER (ORDER BY first_version) - 1, (SELECT max(version) FROM changes)) AS version
+        FROM writers) WHERE writer IN (SELECT value FROM json_each(?1))`,
+      JSON.stringify(positions.map(({ writer }) => writer)),
+    );
+    const shared = positions.map(({ writer, version }) =>
+      Math.min(version, ends.find((end) => end.writer === writer)?.version ?? 0)
+    );
+    return Math.max(0, ...shared);
   }
 
   async garbage(): Promise<number[]> {

@@ -1,9 +1,10 @@
 import type { MaybePromise } from "../../base/async/maybe_promise.ts";
+import { Entry } from "./entry.ts";
 import type { LocalStatus } from "./ports.ts";
 import { BACKLOG_BYTES, type Shipper } from "./shipper.ts";
 import { parentOf, type Path, typeOf } from "./stored_format.ts";
 import type { Turns } from "./turns.ts";
-import { Entry, type WorkingCopy } from "./working_copy.ts";
+import type { WorkingCopy } from "./working_copy.ts";
 
 export type LocalEntry = readonly [Path, LocalStatus];
 
@@ -28,7 +29,7 @@ export class TrackedTree {
   detach(identity: string): Entry | undefined {
     const entry = this.entryOf(identity);
     this.#byIdentity.delete(identity);
-    if (entry !== undefined) entry.identity = "";
+    entry?.detach();
     return entry;
   }
 
@@ -54,7 +55,7 @@ export class TrackedTree {
       affected.add(entry);
     }
     for (const entry of affected) this.review(entry);
-    this.#touchParents(paths);
+    this.touchParents(paths);
   }
 
   /** Call when a file has gained or lost a name, even an excluded one. */
@@ -63,15 +64,23 @@ export class TrackedTree {
     else this.#drop(entry);
   }
 
+  /** Replicates the new modification times of these paths' directories. */
+  touchParents(paths: readonly Path[]): void {
+    for (const path of paths) {
+      const parent = this.copy.byPath.get(parentOf(path));
+      if (parent !== undefined) this.shipper.backlog.touch(parent);
+    }
+  }
+
   /** Call after a file was made shorter. */
   truncate(entry: Entry, size: number): void {
     const { backlog } = this.shipper;
     if (size === 0) {
       // Under a new inode, the old chunks are freed in the background, and no commit waits for that.
       backlog.drop(entry);
-      Object.assign(entry, { inode: this.shipper.newInode(), truncated: 0, isStored: false });
+      entry.renumber(this.shipper.newInode());
       // A standby replaces the file, and must then restore its directories' times.
-      this.#touchParents(entry.paths);
+      this.touchParents(entry.paths);
     }
     const change = backlog.touch(entry);
     if (size > 0) change.smallestSize = Math.min(change.smallestSize, size);
@@ -93,7 +102,7 @@ export class TrackedTree {
       } finally {
         for (const entry of entries) {
           if (entry.paths.length === 0) this.#drop(entry);
-          entry.source = undefined;
+          entry.stopSendingAhead();
         }
       }
     });
@@ -114,7 +123,7 @@ export class TrackedTree {
     const status = this.copy.disk.status(path);
     if (status === undefined || typeOf(status) !== "file" || this.#byIdentity.has(status.identity)) return;
     const entry = this.#add(status);
-    entry.source = path;
+    entry.startSendingAhead(path);
     entries.push(entry);
     for (let at = 0; at < status.size; at += BACKLOG_BYTES) {
       await turns.step();
@@ -125,17 +134,8 @@ export class TrackedTree {
     }
   }
 
-  #touchParents(paths: readonly Path[]): void {
-    for (const path of paths) {
-      const parent = this.copy.byPath.get(parentOf(path));
-      if (parent !== undefined) this.shipper.backlog.touch(parent);
-    }
-  }
-
   #add(status: LocalStatus): Entry {
-    const entry = new Entry(this.shipper.newInode(), typeOf(status)!);
-    entry.identity = status.identity;
-    entry.isStored = false;
+    const entry = Entry.unsent(this.shipper.newInode(), status);
     this.#byIdentity.set(entry.identity, entry);
     return entry;
   }
@@ -143,9 +143,7 @@ export class TrackedTree {
   /** The disk may give its identity to a new file. */
   #drop(entry: Entry): void {
     if (this.entryOf(entry.identity) === entry) this.#byIdentity.delete(entry.identity);
-    if (entry.type !== "file") entry.isStored = false;
     this.shipper.backlog.drop(entry);
-    entry.source = undefined;
-    entry.isStored = false;
+    entry.discard();
   }
 }

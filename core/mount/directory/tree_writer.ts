@@ -47,19 +47,20 @@ export class TreeWriter {
    * If this rejects, either the batch will never take effect, or the lease has ended.
    * @param dropped the inodes that the batch leaves without a name
    * @param isAwaited whether an operation waits for the batch, which then frees only as much as it needs
+   * @returns the number of bytes that were replicated
    */
-  async commit(batch: Batch, dropped: ReadonlySet<number>, isAwaited: boolean): Promise<void> {
+  async commit(batch: Batch, dropped: ReadonlySet<number>, isAwaited: boolean): Promise<number> {
     const usual = isAwaited ? batch.chunkCount : Math.max(batch.chunkCount, IDLE_FREEING);
     const wasFull = this.#isFull;
     try {
-      await this.#attempt(batch, dropped, wasFull ? FULL_FREEING : usual);
+      return await this.#attempt(batch, dropped, wasFull ? FULL_FREEING : usual);
     } catch (error) {
       if (wasFull || !this.#isFull || !this.hasGarbage && dropped.size === 0) throw error;
-      await this.#attempt(batch, dropped, FULL_FREEING);
+      return await this.#attempt(batch, dropped, FULL_FREEING);
     }
   }
 
-  async #attempt(batch: Batch, dropped: ReadonlySet<number>, freeing: number): Promise<void> {
+  async #attempt(batch: Batch, dropped: ReadonlySet<number>, freeing: number): Promise<number> {
     try {
       const sql = this.#sql ??= await PageSql.open(this.remote, this.#ports);
       if (this.remote.pageCount === 0) await sql.run(SCHEMA.map((text) => [text]));
@@ -77,11 +78,12 @@ export class TreeWriter {
         ]);
       }
       await sql.run(statements);
-      await sql.commit();
+      const bytes = await sql.commit();
       this.#hasWritten = true;
       this.#isFull = false;
       for (const inode of dropped) this.#garbage.add(inode);
       for (const inode of freed) this.#garbage.delete(inode);
+      return bytes;
     } catch (error) {
       this.#isFull = isFull(error);
       this.#sql?.close();

@@ -2,6 +2,7 @@
 import { LIMITS } from "../../base/limits.ts";
 import type { RemoteDatabase } from "../remote_database.ts";
 import type { DirectoryState } from "./directory_state.ts";
+import { Entry, visibleStampOf } from "./entry.ts";
 import { DirectoryError, listed } from "./errors.ts";
 import {
   leavesDirectory,
@@ -13,7 +14,7 @@ import {
 import { type Path, typeOf } from "./stored_format.ts";
 import type { Listing } from "./stored_tree.ts";
 import type { LocalEntry, TrackedTree } from "./tracked_tree.ts";
-import { Entry, type LocalChanges, visibleStampOf } from "./working_copy.ts";
+import type { LocalChanges } from "./working_copy.ts";
 
 /** The first copy is named in parts of this many paths, because no mount uses it until it is complete. */
 const PATHS_PER_PART = 1_000;
@@ -106,7 +107,7 @@ function restoreEntries({ copy }: DirectoryState, { rows }: Listing, paths: read
   const byInode = new Map(copy.entries().map((entry) => [entry.inode, entry]));
   for (const path of paths) {
     const row = rows.get(path)!;
-    const entry = byInode.get(row.inode) ?? new Entry(row.inode, typeOf(row)!);
+    const entry = byInode.get(row.inode) ?? Entry.empty(row.inode, typeOf(row)!);
     byInode.set(row.inode, entry);
     copy.name(path, entry);
   }

@@ -1,12 +1,14 @@
 /** Decides what `walraft files upload` sends to a complete copy. Every check precedes the first change. */
-import { compare, type Comparison, NO_INODE } from "./comparison.ts";
+import type { Comparison } from "./comparison.ts";
 import type { DirectoryState } from "./directory_state.ts";
+import { NO_INODE } from "./entry.ts";
 import { DirectoryError, listed } from "./errors.ts";
 import { SIDE_SUFFIX } from "./exclusions.ts";
-import { parentOf, type Path, pathOfText, TOP, typeOf } from "./stored_format.ts";
-import type { Head } from "./stored_tree.ts";
+import { partsOf } from "./sqlite_files.ts";
+import { type Attributes, parentOf, type Path, pathOfText, TOP, typeOf } from "./stored_format.ts";
+import type { Head, Listing } from "./stored_tree.ts";
 import { requireUploadable } from "./upload.ts";
-import type { LocalChanges } from "./working_copy.ts";
+import type { LocalChanges, WorkingCopy } from "./working_copy.ts";
 
 /** Its `changes` are the paths at which the local state replaces the cluster's. */
 export interface UploadPlan extends Comparison {
@@ -15,11 +17,11 @@ export interface UploadPlan extends Comparison {
 }
 
 export async function planUpload(state: DirectoryState, head: Head, mayDelete: boolean): Promise<UploadPlan> {
-  const { copy, tree, turns, manifest, record } = state;
+  const { copy, manifest, record } = state;
   requireNoPlaceholder(state, head);
   // Leftovers could bring back files that a successor has deleted, such as a WAL.
   if (manifest.lastStop !== "clean") throw useSetAside(state, head, "its last mount did not stop cleanly");
-  const comparison = await compare(copy, tree, turns);
+  const comparison = await state.compare();
   if (comparison.wasRestored) {
     throw useSetAside(state, head, `${record.database} was restored after its last mount`);
   }
@@ -31,7 +33,17 @@ export async function planUpload(state: DirectoryState, head: Head, mayDelete: b
   );
   const changes: LocalChanges = new Map(excluded.values().map((path) => [path, undefined]));
   for (const path of edits) changes.set(path, comparison.changes.get(path));
-  requireNoConflict(state, comparison, changes);
+  // A new owner is no reason for a conflict. A file that the cluster has changed gets the cluster's owner instead.
+  const keepsOwner = (path: Path): boolean =>
+    typeOf(rows.get(path)) === "directory" || partsOf(path).every((part) => copy.isAt(part, rows.get(part)));
+  for (const path of comparison.reowned.filter(keepsOwner)) {
+    changes.set(path, copy.disk.status(path));
+    edits.push(path);
+  }
+  const conflicts = conflictsOf(copy, comparison.listing, changes);
+  if (conflicts.length > 0) {
+    throw useSetAside(state, head, `the cluster has also changed ${listed(conflicts)}`);
+  }
   // An import has removed its database's side files.
   const deleted = [...changes.keys()].filter((path) =>
     copy.disk.status(path) === undefined && !(excluded.has(path) && SIDE_SUFFIX.test(path))
@@ -49,7 +61,8 @@ export async function planUpload(state: DirectoryState, head: Head, mayDelete: b
     if (inode === NO_INODE) changes.set(path, copy.disk.status(path));
   }
   requireUploadable(state, changes);
-  return { ...comparison, changes, edits, excluded: [...excluded] };
+  const reowned = comparison.reowned.filter((path) => !changes.has(path));
+  return { ...comparison, changes, edits: edits.sort(), reowned, excluded: [...excluded] };
 }
 
 /** A forgotten `--replicate` must not remove a database from the mount. */
@@ -64,29 +77,30 @@ function requireNoPlaceholder({ copy, record }: DirectoryState, head: Head): voi
   }
 }
 
-/** An upload never replaces or deletes a version of a file that this directory has not seen. */
-function requireNoConflict(
-  state: DirectoryState,
-  { listing: { head, rows } }: Comparison,
-  changes: LocalChanges,
-): void {
-  const { copy } = state;
+/**
+ * An upload never replaces or deletes a version of a file that this directory has not seen, nor combines a database
+ * with such a version of its journal or WAL.
+ */
+export function conflictsOf(copy: WorkingCopy, { rows }: Listing, changes: LocalChanges): Path[] {
   const isDirectoryAfterward = (path: Path): boolean =>
     path === TOP || typeOf(changes.has(path) ? changes.get(path) : rows.get(path)) === "directory";
-  const conflicts: Path[] = [];
+  const hasData = (file: Attributes | undefined): boolean => typeOf(file) === "file" && file?.size !== 0;
+  const conflicts = new Set<Path>();
   for (const [path, status] of changes) {
     const [entry, row] = [copy.byPath.get(path), rows.get(path)];
     const isUnchanged = typeOf(row) === "directory"
       ? typeOf(status) === "directory" || entry?.type === "directory"
-      : entry?.inode === row?.inode && entry?.version === row?.version;
-    if (!isUnchanged || status !== undefined && !isDirectoryAfterward(parentOf(path))) conflicts.push(path);
+      : copy.isAt(path, row);
+    if (!isUnchanged || status !== undefined && !isDirectoryAfterward(parentOf(path))) conflicts.add(path);
+    for (const part of partsOf(path)) {
+      const matters = hasData(rows.get(part)) || copy.byPath.has(part) && hasData(copy.disk.status(part));
+      if (part !== path && matters && !copy.isAt(part, rows.get(part))) conflicts.add(part);
+    }
   }
   for (const path of rows.keys()) {
-    if (!changes.has(path) && !isDirectoryAfterward(parentOf(path))) conflicts.push(path);
+    if (!changes.has(path) && !isDirectoryAfterward(parentOf(path))) conflicts.add(path);
   }
-  if (conflicts.length > 0) {
-    throw useSetAside(state, head, `the cluster has also changed ${listed(conflicts.sort())}`);
-  }
+  return [...conflicts].sort();
 }
 
 function useSetAside(state: DirectoryState, head: Head, reason: string): DirectoryError {

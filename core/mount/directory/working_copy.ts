@@ -1,8 +1,9 @@
+import { type Entry, stampOf } from "./entry.ts";
 import { DirectoryError } from "./errors.ts";
 import type { Exclusions } from "./exclusions.ts";
 import type { LocalDirectory, LocalStatus } from "./ports.ts";
 import {
-  type FileType,
+  type FileRow,
   joinPath,
   parentOf,
   type Path,
@@ -14,55 +15,8 @@ import {
 } from "./stored_format.ts";
 import type { Turns } from "./turns.ts";
 
-/** A local file, directory or symbolic link that has rows in the cluster, or is about to get them. */
-export class Entry {
-  paths: readonly Path[] = [];
-  /** The local file has every change up to this version. */
-  version = 0;
-  truncated = 0;
-  /** The file's status when the cluster last had all of it, or "" if it has changed since. */
-  stamp = "";
-  /** The file's stamp after the owner's last change to it, or "" for a new file. */
-  written = "";
-  /** See `LocalStatus`. It is "" until this process has seen the file. */
-  identity = "";
-  /** Whether the cluster may have chunks of this inode. */
-  isStored = true;
-  /** Where its content is read while it is being sent ahead of its first replicated name. */
-  source: Path | undefined;
-
-  constructor(public inode: number, readonly type: keyof typeof FileType) {}
-
-  /** Records that the cluster has the file as it is now. */
-  accept(status: LocalStatus): void {
-    this.stamp = stampOf(status);
-    this.identity = status.identity;
-  }
-
-  /** Like a comparison of stamps, but it ignores the change time, which a new hard link also sets. */
-  resembles(status: LocalStatus | undefined): boolean {
-    return status !== undefined && this.stamp.startsWith(visibleStampOf(status));
-  }
-
-  /** Whether a file has changed without passing through the owner's mount. */
-  wasBypassed(status: LocalStatus): boolean {
-    const expected = this.stamp || this.written;
-    return expected !== "" && this.type !== "directory" && !expected.startsWith(visibleStampOf(status));
-  }
-}
-
-/** A directory's size and times also change with its excluded files. */
-export function stampOf(status: LocalStatus): string {
-  return typeOf(status) === "directory" ? visibleStampOf(status) : visibleStampOf(status) + status.changedNs;
-}
-
-export function visibleStampOf(status: LocalStatus): string {
-  const { mode, uid, gid, inode, size, modifiedNs } = status;
-  const fields = typeOf(status) === "directory"
-    ? [mode, uid, gid, ""]
-    : [mode, uid, gid, inode, size, modifiedNs, ""];
-  return fields.join(":");
-}
+/** After a rollback that undoes more owners than this, every file is compared with its bytes in the cluster. */
+const HISTORY_MAX = 32;
 
 /** Paths with their local status, which is undefined for a missing file. */
 export type LocalChanges = Map<Path, LocalStatus | undefined>;
@@ -70,17 +24,26 @@ export type LocalChanges = Map<Path, LocalStatus | undefined>;
 /** The local directory, and the record of which of its files the cluster has. Only those may be overwritten. */
 export class WorkingCopy {
   readonly byPath: Map<Path, Entry> = new Map();
-  /** No local file has content from after this position. */
-  position: Position = START;
+  /** The last position that was seen of each recent writer, with the newest at the end. */
+  history: readonly Position[] = [];
 
   constructor(readonly disk: LocalDirectory, readonly exclusions: Exclusions) {}
 
+  /** No local file has content from after this position. */
+  get position(): Position {
+    return this.history.at(-1) ?? START;
+  }
+
+  set position(position: Position) {
+    const earlier = this.history.filter(({ writer }) => writer !== position.writer);
+    this.history = [...earlier, position].slice(-HISTORY_MAX);
+  }
+
   /** Gives a path to an entry, or to none. */
   name(path: Path, entry: Entry | undefined): void {
-    const old = this.byPath.get(path);
-    if (old !== undefined) old.paths = old.paths.filter((other) => other !== path);
+    this.byPath.get(path)?.removePath(path);
     if (entry === undefined) return void this.byPath.delete(path);
-    entry.paths = entry.paths.concat(path);
+    entry.addPath(path);
     this.byPath.set(path, entry);
   }
 
@@ -91,7 +54,13 @@ export class WorkingCopy {
   /** Forgets what the cluster had, because its history has changed. */
   reset(): void {
     this.byPath.clear();
-    this.position = START;
+    this.history = [];
+  }
+
+  /** Whether a path has a row's inode and version, or is as absent as the row. */
+  isAt(path: Path, row: FileRow | undefined): boolean {
+    const entry = this.byPath.get(path);
+    return entry?.inode === row?.inode && entry?.version === row?.version;
   }
 
   isExcluded(path: Path, status: Pick<LocalStatus, "mode">): boolean {
@@ -131,7 +100,7 @@ export class WorkingCopy {
       }
       const entry = this.byPath.get(path);
       unseen.delete(path);
-      if (entry?.stamp === stampOf(status)) entry.identity = status.identity;
+      if (entry?.stamp === stampOf(status)) entry.accept(status);
       else changes.set(path, status);
     }
     for (const path of unseen) changes.set(path, undefined);

@@ -5,6 +5,7 @@ import { DirectoryState } from "../../../core/mount/directory/directory_state.ts
 import { DirectoryError } from "../../../core/mount/directory/errors.ts";
 import { setAsideLocalChanges, uploadLocalChanges } from "../../../core/mount/directory/local_changes.ts";
 import { lastRecordOf } from "../../../core/mount/directory/manifest.ts";
+import { adoptOptions } from "../../../core/mount/directory/option_changes.ts";
 import { RemoteDatabase } from "../../../core/mount/remote_database.ts";
 import { claimDirectory, type MountDirectory } from "../mount_directory.ts";
 import { waitForLease } from "../mount_lease.ts";
@@ -32,6 +33,7 @@ export function upload(
   return withDirectory("upload", given, context, async (state, directory, options) => {
     // This check must precede the lease, which would mark another application's database.
     await state.tree.head();
+    await adoptOptions(state);
     const plan = new MountPlan(directory, options, context);
     await plan.refresh();
     const onWait = ({ code, message }: NodeError): void => {

@@ -3,17 +3,27 @@ import { type Attributes, type Path, TOP, typeOf } from "../../../core/mount/dir
 import { identityOf } from "../files/local_inode.ts";
 import type { MountDirectory } from "../mount_directory.ts";
 import { Descriptor, type FileStatus, readProcFile, type Timestamp } from "../system/descriptor.ts";
+import { NS_PER_SECOND, setModifiedTime } from "../system/file_times.ts";
 import { At, checked, cString, Errno, hasErrno, libc, Open, SystemError, toRaw } from "../system/libc.ts";
 
-const NS_PER_SECOND = 1_000_000_000n;
-const UTIME_OMIT = (1n << 30n) - 2n;
 const OWNER_ALL = 0o700;
 const FLAGS = { read: Open.RDONLY, write: Open.RDWR, create: Open.RDWR | Open.CREAT | Open.EXCL } as const;
 
 export function localStatusOf(status: FileStatus): LocalStatus {
-  const { mode, uid, gid, size, inode, modified, changed, isVolume } = status;
+  const { mode, uid, gid, size, inode, links, modified, changed, isVolume } = status;
   const [modifiedNs, changedNs] = [nanosecondsOf(modified), nanosecondsOf(changed)];
-  return { identity: identityOf(status), inode, mode, uid, gid, size, modifiedNs, changedNs, isVolume };
+  return {
+    identity: identityOf(status),
+    inode,
+    links,
+    mode,
+    uid,
+    gid,
+    size,
+    modifiedNs,
+    changedNs,
+    isVolume,
+  };
 }
 
 /** Reaches the directory underneath the mount through its descriptor, one name at a time, so no path can leave it. */
@@ -86,15 +96,18 @@ export class LocalDisk implements LocalDirectory, Disposable {
   }
 
   setAttributes(path: Path, { mode, uid, gid, modifiedNs }: Attributes): void {
-    const nanoseconds = (modifiedNs % NS_PER_SECOND + NS_PER_SECOND) % NS_PER_SECOND;
-    const times = BigInt64Array.of(0n, UTIME_OMIT, (modifiedNs - nanoseconds) / NS_PER_SECOND, nanoseconds);
     this.#at(path, (parent, name) => {
       using file = parent.child(name, Open.PATH | Open.NOFOLLOW);
       const status = file.status();
       if (this.keepsOwners && (status.uid !== uid || status.gid !== gid)) file.chown(uid, gid);
       if (typeOf(status) !== "symlink" && status.mode !== mode) chmod(file, mode);
-      checked(libc.utimensat(parent.number, cString(name), times, At.SYMLINK_NOFOLLOW));
+      setModifiedTime(parent.number, name, modifiedNs);
     });
+  }
+
+  freeBytes(): number {
+    const [, blockBytes = 0n, , , availableBlocks = 0n] = this.#root.fileSystem();
+    return Number(blockBytes * availableBlocks);
   }
 
   async syncDirectory(path: Path): Promise<void> {

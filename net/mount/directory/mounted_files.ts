@@ -4,10 +4,13 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
 import type { ChangeGuard } from "../../../core/mount/directory/change_guard.ts";
+import { DirectoryState } from "../../../core/mount/directory/directory_state.ts";
 import { DirectoryError, Rejection } from "../../../core/mount/directory/errors.ts";
 import { Exclusions, PRIVATE } from "../../../core/mount/directory/exclusions.ts";
+import { adoptOptions } from "../../../core/mount/directory/option_changes.ts";
 import type { DirectoryPorts } from "../../../core/mount/directory/ports.ts";
 import { ReplicatedDirectory } from "../../../core/mount/directory/replicated_directory.ts";
+import { pathOfText, typeOf } from "../../../core/mount/directory/stored_format.ts";
 import type { Lease } from "../../../core/mount/lease.ts";
 import type { MountRecord } from "../../../core/service/mounts.ts";
 import { loadEngineAside } from "../../../core/sql/wasm/load_engine.ts";
@@ -69,6 +72,21 @@ export function requireSameUser(disk: LocalDisk): void {
     `its ${PRIVATE} belongs to user ${uid}, but this command runs as user ${libc.geteuid()}. Run it as the mount's ` +
       `user, for example with sudo -u '#${uid}', or use chown -R to give ${PRIVATE} to the mount's user`,
   );
+}
+
+/** A standby's copy of a database that has since been named must be gone before the plan inspects that path. */
+export async function retireNamedCopies(
+  directory: MountDirectory,
+  record: MountRecord,
+  options: MountOptions,
+  context: MountContext,
+): Promise<void> {
+  await explained(`mount ${directory.path}`, async () => {
+    using disk = new LocalDisk(directory);
+    if (record.named.every(({ path }) => typeOf(disk.status(pathOfText(path))) !== "file")) return;
+    if (!disk.keepsOwners) requireSameUser(disk);
+    await adoptOptions(new DirectoryState(record, await directoryPorts(disk, options, record, context)));
+  });
 }
 
 /** Connects `--files` to one local directory. While the mount is a standby, the replicated files are read-only. */

@@ -69,9 +69,14 @@ export class FileSystem {
     const inode = this.#names.inode(request.inode);
     switch (request.op) {
       case Op.setlk:
-        return this.#afterInvalidations(this.#locks.set(inode, request.lock()));
-      case Op.setlkw:
-        return this.#afterInvalidations(this.#locks.setOrWait(inode, request.lock(), request.id));
+      case Op.setlkw: {
+        const [lock, waitingId] = [request.lock(), request.op === Op.setlkw ? request.id : undefined];
+        const set = (): MaybePromise<Reply> =>
+          waitingId === undefined
+            ? this.#locks.set(inode, lock)
+            : this.#locks.setOrWait(inode, lock, waitingId);
+        return this.#afterInvalidations(this.#guarded.lock(inode, lock, set));
+      }
       case Op.getlk:
         return this.#locks.test(inode, request.lock());
       case Op.getattr:
@@ -93,11 +98,10 @@ export class FileSystem {
         // In POSIX, closing any descriptor drops a process's locks. SQLite would not notice, for example after its
         // application has copied the file, so a replicated file keeps the locks of its other descriptors.
         const dropsAll = inode instanceof LocalInode;
-        return this.#close(
-          inode,
-          (lock) => lock.owner === owner && (dropsAll || lock.handle === handle),
-          originOf(request, handle, owner),
-        );
+        const isRemoved = (lock: RangeLock): boolean =>
+          lock.owner === owner && (dropsAll || lock.handle === handle);
+        const origin = originOf(request, handle, owner);
+        return andThen(this.#guarded.close(inode), () => this.#close(inode, isRemoved, origin));
       }
       case Op.release:
       case Op.releasedir: {
@@ -126,7 +130,7 @@ export class FileSystem {
         return this.#write(inode, request);
       case Op.fsync:
       case Op.fsyncdir:
-        return this.#guarded.sync(inode, () => this.#fileOf(request).sync());
+        return this.#guarded.sync(inode, this.#fileOf(request), request.thread);
       case Op.fallocate: {
         const origin = originOf(request, request.u64(0));
         const [file, at, length, mode] = [
@@ -177,7 +181,8 @@ export class FileSystem {
       case Op.unlink:
       case Op.rmdir: {
         const [link, flags] = [linkAt(0), request.op === Op.rmdir ? At.REMOVEDIR : 0];
-        return guarded.remove(link, () => names.remove(link, flags, originOf(request)));
+        const origin = originOf(request);
+        return guarded.remove(link, origin.thread, () => names.remove(link, flags, origin));
       }
       case Op.rename:
       case Op.rename2: {
@@ -215,7 +220,7 @@ export class FileSystem {
   #close(inode: Inode, isRemoved: (lock: RangeLock) => boolean, origin: Origin): MaybePromise<void> {
     const exclusive = isDatabase(inode) ? inode.name.replica.database.locks.exclusive : undefined;
     if (exclusive !== undefined && isRemoved(exclusive)) void this.#invalidate(inode.id, 0, 0);
-    return this.#locks.close(inode, isRemoved, origin);
+    return this.#guarded.changeLocks(inode, () => this.#locks.close(inode, isRemoved, origin));
   }
 
   /** The kernel copies a write into its cache first, and may keep it there even if the write fails. */

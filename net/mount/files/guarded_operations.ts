@@ -2,9 +2,11 @@ import { andThen, attempt, type MaybePromise } from "../../../core/base/async/ma
 import type { ChangeGuard, GuardedFile } from "../../../core/mount/directory/change_guard.ts";
 import { Rejection, type RejectionReason } from "../../../core/mount/directory/errors.ts";
 import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
+import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
+import { overlaps, type RangeLock } from "../../../core/mount/range_locks.ts";
 import { localStatusOf } from "../directory/local_disk.ts";
 import { Errno, SystemError } from "../system/libc.ts";
-import type { Inode } from "./inode.ts";
+import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode, rawPathOf } from "./local_inode.ts";
 import type { Namespace } from "./namespace.ts";
 
@@ -30,6 +32,7 @@ export class GuardedOperations {
   readonly #guard: ChangeGuard | undefined;
   readonly #names: Pick<Namespace, "isReplicated">;
   readonly #report: (message: string) => void;
+  readonly #synced = new WeakSet<OpenFile>();
 
   constructor(
     guard: ChangeGuard | undefined,
@@ -68,16 +71,51 @@ export class GuardedOperations {
   }
 
   /** A named database's fsync can follow its commit point, so it never waits or fails. */
-  sync(inode: Inode, work: () => MaybePromise<void>): MaybePromise<void> {
-    return this.#onFile(inode, work, (guard) => Promise.all([work(), guard.sync()]).then(() => {}));
+  sync(inode: Inode, opened: OpenFile, thread: number): MaybePromise<void> {
+    return this.#onFile(inode, () => opened.sync(), (guard, file) => {
+      const isFirst = !this.#synced.has(opened);
+      this.#synced.add(opened);
+      return Promise.all([guard.sync({ file, thread, isFirst }), opened.sync()]).then(() => {});
+    });
+  }
+
+  /** Sets or releases a lock. If SQLite thereby ends a commit that fails, it still loses the lock. */
+  lock<T>(inode: Inode, lock: RangeLock, work: () => MaybePromise<T>): MaybePromise<T> {
+    const endsExclusive = lock.type !== "write" &&
+      inode.locks.some((held) =>
+        isSqliteLock(held) && held.type === "write" && held.owner === lock.owner && overlaps(held, lock)
+      );
+    const change = (): MaybePromise<T> => this.changeLocks(inode, work);
+    if (!endsExclusive) return change();
+    return attempt(
+      () => this.#onFile(inode, () => {}, (guard, file) => guard.endExclusiveLock(file)),
+      change,
+      (error) => andThen(change(), () => Promise.reject(error)),
+    );
+  }
+
+  close(inode: Inode): MaybePromise<void> {
+    return this.#onFile(inode, () => {}, (guard, file) => guard.close(file));
+  }
+
+  /** Runs work that may change a file's locks. */
+  changeLocks<T>(inode: Inode, work: () => MaybePromise<T>): MaybePromise<T> {
+    return andThen(work(), (result) => {
+      if (inode instanceof LocalInode) this.#guard?.noteLocks(fileOf(inode), inode.locks.some(isSqliteLock));
+      return result;
+    });
   }
 
   create<T>(link: Link, isDirectory: boolean, work: () => T): MaybePromise<T> {
     return this.#onNames([link], work, (guard, [path]) => guard.create(path!, isDirectory, work));
   }
 
-  remove(link: Link, work: () => MaybePromise<void>): MaybePromise<void> {
-    return this.#onNames([link], work, (guard, [path]) => guard.remove(path!, work));
+  remove(link: Link, thread: number, work: () => MaybePromise<void>): MaybePromise<void> {
+    return this.#onNames(
+      [link],
+      work,
+      (guard, paths) => guard.remove(paths[0]!, thread, this.#atSamePaths([link], paths, work)),
+    );
   }
 
   rename(from: Link, to: Link, flags: number, work: () => void): MaybePromise<void> {
@@ -135,6 +173,11 @@ export class GuardedOperations {
       throw new SystemError(ERRNO[error.reason]);
     });
   }
+}
+
+/** Every connection that is using a database has a lock that starts here. */
+function isSqliteLock({ first }: RangeLock): boolean {
+  return first === SHARED_LOCK;
 }
 
 function fileOf(inode: LocalInode): GuardedFile {

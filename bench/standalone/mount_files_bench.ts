@@ -1,10 +1,11 @@
 /**
  * Measures the cost of `walraft mount --files` to the mount's process, with one node. Linux only.
  *
- *   deno run -A bench/standalone/mount_files_bench.ts [--only cpu|large|many] [--smoke]
+ *   deno run -A bench/standalone/mount_files_bench.ts [--only cpu|commits|large|many] [--smoke]
  *
- * `cpu` compares CPU times against a mount without `--files`. `large` and `many` measure peak memory and a
- * takeover, with one 2 GB file and with 100,000 small files. `large` needs 10 GB of disk space.
+ * `cpu` compares CPU times against a mount without `--files`. `commits` compares the time and the Raft log bytes of a
+ * commit in a named database and in an unnamed one. `large` and `many` measure peak memory and a takeover,
+ * with one 2 GB file and with 100,000 small files. `large` needs 10 GB of disk space.
  */
 import { strictEqual } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -18,7 +19,7 @@ import { peakResidentBytes, threadUsage } from "../support/process_memory.ts";
 import { markdownTable, whole } from "../support/report.ts";
 
 const { values: options } = parseArgs({ options: { only: { type: "string" }, smoke: { type: "boolean" } } });
-const PARTS = ["cpu", "large", "many"];
+const PARTS = ["cpu", "commits", "large", "many"];
 if (options.only !== undefined && !PARTS.includes(options.only)) {
   throw new Error(`--only must be one of ${PARTS.join(", ")}, not ${options.only}`);
 }
@@ -90,6 +91,43 @@ async function compareCpu(cluster: ProcessCluster): Promise<string> {
   return markdownTable(["Mount's CPU time, ms", "Without --files", "With --files", "Ratio"], rows, 1);
 }
 
+async function loggedBytes(cluster: ProcessCluster): Promise<number> {
+  const metrics = await (await fetch(`${cluster.nodes[0]!.url}/metrics`)).text();
+  return Number(/^walraft_log_bytes_total\S* (\S+)/m.exec(metrics)![1]);
+}
+
+/** Returns the milliseconds and the kilobytes of a commit that inserts 100 bytes, as means of a round. */
+async function commitCost(mount: MountProcess, name: string, journal: string): Promise<number[]> {
+  const count = 300 * scale;
+  using database = new DatabaseSync(`${mount.directory}/${name}`);
+  database.exec(
+    `PRAGMA journal_mode = ${journal}; PRAGMA synchronous = full; CREATE TABLE IF NOT EXISTS t (x)`,
+  );
+  const insert = database.prepare("INSERT INTO t VALUES (randomblob(100))");
+  const [startBytes, startMs] = [await loggedBytes(mount.cluster), performance.now()];
+  for (let i = 0; i < count; i++) insert.run();
+  const elapsedMs = performance.now() - startMs;
+  return [elapsedMs / count, (await loggedBytes(mount.cluster) - startBytes) / count / 1_000];
+}
+
+async function compareCommits(cluster: ProcessCluster): Promise<string> {
+  await using mount = await MountProcess.start(cluster, "commits", { args: ["--files=commits-files"] });
+  const rows: string[][] = [];
+  for (const journal of ["wal", "delete"]) {
+    const rounds: number[][] = [];
+    for (let round = 0; round <= ROUNDS; round++) {
+      rounds.push([
+        ...await commitCost(mount, "app.db", journal),
+        ...await commitCost(mount, "other.db", journal),
+      ]);
+    }
+    const medianOf = (at: number) =>
+      rounds.slice(1).map((round) => round[at]!).sort((a, b) => a - b)[ROUNDS >> 1]!;
+    rows.push([journal, ...[0, 1, 2, 3].map((at) => medianOf(at).toFixed(1))]);
+  }
+  return markdownTable(["Commit", "Named, ms", "Named, kB", "Unnamed, ms", "Unnamed, kB"], rows, 1);
+}
+
 function contentsOf({ directory }: MountProcess) {
   const entries = readdirSync(`${directory}/data`, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile());
@@ -133,6 +171,7 @@ await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--me
 const includes = (part: string) => (options.only ?? part) === part;
 console.log(machineText(describeMachine()));
 if (includes("cpu")) console.log(`\n${await compareCpu(cluster)}`);
+if (includes("commits")) console.log(`\n${await compareCommits(cluster)}`);
 const rows: string[][] = [];
 if (includes("large")) rows.push(await measureTakeover(cluster, "large", upload(2_000)));
 if (includes("many")) rows.push(await measureTakeover(cluster, "many", smallFiles(100_000)));

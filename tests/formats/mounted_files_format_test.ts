@@ -5,6 +5,7 @@ import { type DirectoryMachine, withMachines } from "../support/directory_machin
 
 const DUMP = new URL("v13/mounted_files.sql", import.meta.url);
 const MANIFEST = new URL("v13/manifest-1.json", import.meta.url);
+const HASHED = new URL("v14/mounted_files.json", import.meta.url);
 const MANIFEST_PATH = ".walraft/manifest-1.json";
 
 async function writeSample({ unmounted: files }: DirectoryMachine) {
@@ -53,4 +54,23 @@ Deno.test("a mount continues from v13/mounted_files.sql and v13/manifest-1.json"
     deepEqual(await old.upload(true), "Uploaded the local changes to files (deleted: soft)");
     await fresh.mount();
     deepEqual(fresh.disk.describe(), old.disk.describe());
+  }));
+
+Deno.test("a manifest's hashes and a large file's changes are those of v14/mounted_files.json", () =>
+  withMachines(async (machine, _, { client }) => {
+    await writeSample(machine);
+    const files = await machine.mount({ imports: true });
+    await files.truncate("sparse", 2_000_000);
+    await files.guard.sync();
+    await files.truncate("sparse", 1_500_000);
+    await files.write("sparse", 65_535, Uint8Array.of(3, 4));
+    await files.create("empty");
+    await machine.stop();
+    const { entries, changing, hashes, earlier } = JSON.parse(machine.disk.text(MANIFEST_PATH));
+    const { rows } = await client.database("files").query(
+      "SELECT version, paths FROM changes WHERE paths GLOB '{*'",
+    );
+    const paths = entries.map((entry: unknown[]) => entry.slice(5));
+    const found = { manifest: { paths, changing, hashes, earlier }, changes: rows };
+    deepEqual(found, JSON.parse(Deno.readTextFileSync(HASHED)));
   }));

@@ -17,8 +17,10 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "net/client/streams": [],
   "core/mount": [],
   "net/mount/connection": [],
+  "net/mount/directory": ["tests/mount/files_test.ts"],
   "net/mount/files": ["tests/mount/file_system_test.ts", "tests/mount/guarded_operations_test.ts"],
   "net/mount/fuse": ["tests/mount/file_system_test.ts"],
+  "net/server/http/call_socket": [],
   "net/server/relay": [],
   "net/protocols/mysql/session": [],
 };

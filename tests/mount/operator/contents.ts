@@ -23,6 +23,7 @@ export function versionOf(disk: MemoryDirectory, path: string): string | undefin
   if (!path.endsWith(".db")) return createHash("sha256").update(parts[0]!).digest("hex").slice(0, 12);
   return withDatabase(parts, (database) => {
     try {
+      database.exec("PRAGMA synchronous = OFF");
       const check = database.prepare("PRAGMA integrity_check").get()!.integrity_check;
       const rows = database.prepare(
         "SELECT (SELECT group_concat(n) FROM a) || '/' || (SELECT group_concat(n) FROM b) AS n",
@@ -112,7 +113,6 @@ function withDatabase<T>(
   parts.forEach((bytes, index) => bytes && Deno.writeFileSync(file + SIDES[index], bytes));
   const database = new DatabaseSync(file);
   try {
-    database.exec("PRAGMA synchronous = OFF");
     return work(database, file);
   } finally {
     if (database.isOpen) database.close();

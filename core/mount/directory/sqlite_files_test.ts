@@ -1,0 +1,127 @@
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { withMachines } from "../../../tests/support/directory_machine.ts";
+import type { GuardedFiles } from "../../../tests/support/guarded_files.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+
+const FRAME_BYTES = 24 + 512;
+const JOURNAL = Uint8Array.fromHex("d9d505f920a163d7".padEnd(1_024, "1"));
+
+/** Returns a WAL that SQLite wrote, and its length after each commit. */
+function sampleWal() {
+  const directory = Deno.makeTempDirSync();
+  try {
+    using database = new DatabaseSync(`${directory}/db`);
+    database.exec("PRAGMA page_size = 512; PRAGMA journal_mode = WAL");
+    const ends = ["CREATE TABLE t (x)", "INSERT INTO t VALUES (randomblob(2000))", "INSERT INTO t VALUES (1)"]
+      .map((sql) => (database.exec(sql), Deno.statSync(`${directory}/db-wal`).size));
+    return { wal: Deno.readFileSync(`${directory}/db-wal`), ends };
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
+}
+
+/** Whether a call returns only after a change before it has reached the cluster. */
+async function waits(files: GuardedFiles, call: () => unknown) {
+  await files.guard.sync();
+  await files.put("earlier", "1");
+  await call();
+  return files.guard.sync() === undefined;
+}
+
+function sync(files: GuardedFiles, path: string, thread = 1, isFirst = false) {
+  return files.guard.sync({ file: files.file(path), thread, isFirst });
+}
+
+Deno.test("only the write that finishes a commit frame waits, wherever the kernel splits the writes", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    const { wal, ends } = sampleWal();
+    const random = new SeededRandom(1);
+    for (const path of ["db-wal", "db-copy"]) {
+      await files.create(path);
+      for (let at = 0, end; at < wal.length; at = end) {
+        const next = ends.find((each) => each > at)!;
+        end = Math.min(
+          wal.length,
+          random.pick([at + random.integer(1, 700), at + 700, Math.max(at + 1, next - 1), next]),
+        );
+        const isCommit = path === "db-wal" && next <= end;
+        strictEqual(
+          await waits(files, () => files.write(path, at, wal.subarray(at, end))),
+          isCommit,
+          `${at}-${end}`,
+        );
+      }
+    }
+    const at = wal.length - FRAME_BYTES;
+    const header = wal.subarray(at, at + 24);
+    ok(!await waits(files, () => files.write("db-wal", at, header)));
+    // SQLite writes the salt and the checksum last if the transaction has overwritten a frame.
+    ok(!await waits(files, () => files.write("db-wal", at, wal.slice(at).fill(0, 8, 24))));
+    ok(await waits(files, () => files.write("db-wal", at, header)));
+    ok(!await waits(files, () => files.write("db-wal", at, header)));
+  }));
+
+Deno.test("the end of a journal waits, unless the journal is excluded or could not roll anything back", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    const ends = [
+      (path: string) => files.remove(path),
+      (path: string) => files.truncate(path, 0),
+      (path: string) => files.write(path, 0, new Uint8Array(28)),
+    ];
+    for (const end of ends) {
+      const results = [];
+      for (
+        const [path, content] of [["db-journal", JOURNAL], ["db-journal", "text"], ["copy", JOURNAL], [
+          "tmp-journal",
+          JOURNAL,
+        ]] as const
+      ) {
+        await files.put(path, content);
+        results.push(await waits(files, () => end(path)));
+      }
+      deepStrictEqual(results, [true, false, false, false]);
+    }
+    await files.put("db-mj0123459AB", "db-journal");
+    ok(await waits(files, () => files.remove("db-mj0123459AB")));
+  }));
+
+Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    await files.put("dir/db", "page");
+    await files.put("dir/db-journal", JOURNAL);
+    const syncs = async (...paths: string[]) => {
+      const results = [];
+      for (const path of paths) results.push(await waits(files, () => sync(files, path)));
+      return results;
+    };
+    deepStrictEqual(await syncs("dir/db", "dir/db-journal"), [true, true]);
+    files.guard.noteLocks(files.file("dir/db"), true);
+    deepStrictEqual(await syncs("dir/db", "dir/db-journal", "dir"), [false, false, true]);
+
+    const syncsDirectory = (between: () => unknown, path = "dir", thread = 1) =>
+      waits(files, async () => {
+        await sync(files, "dir/db-journal", 1, true);
+        await between();
+        await sync(files, path, thread);
+      });
+    ok(!await syncsDirectory(() => {}));
+    ok(await syncsDirectory(() => {}, ""));
+    ok(await syncsDirectory(() => {}, "dir", 2));
+    ok(await syncsDirectory(() => sync(files, "dir")));
+    ok(await syncsDirectory(() => files.write("dir/db", 0, Uint8Array.of(1))));
+    ok(await syncsDirectory(() => files.guard.noteLocks(files.file("dir/db"), true)));
+
+    // The journal is encrypted, or has no header yet, or is in memory.
+    await files.put("dir/db-journal", "encrypted");
+    deepStrictEqual(await syncs("dir/db", "dir/db-journal"), [true, true]);
+    await files.put("dir/db-journal", new Uint8Array(28));
+    deepStrictEqual(await syncs("dir/db", "dir/db-journal"), [true, false]);
+    await files.put("dir/db-wal", sampleWal().wal);
+    deepStrictEqual(await syncs("dir/db", "dir/db-wal"), [false, false]);
+    files.guard.noteLocks(files.file("dir/db"), false);
+    deepStrictEqual(await syncs("dir/db", "dir/db-wal"), [true, true]);
+  }));

@@ -11,9 +11,9 @@ import { lacksFuse, MountProcess, walraft } from "./mount_process.ts";
 
 const APPLICATION = "application.py";
 const ARGS = ["--files=shop-files", "--exclude=*.lock", "--exclude=*.tmp", "--import"];
-/** Any `fsync` makes all files durable, which would hide a commit that does not wait for them. */
+/** Any `fsync` or other commit makes all files durable, which would hide a commit that does not wait for them. */
 const WORKERS_WITHOUT_SYNC = ["uploads", "uploads", "counters", "replacements"];
-const ALL_WORKERS = [...WORKERS_WITHOUT_SYNC, "commits", "ledger"];
+const ALL_WORKERS = [...WORKERS_WITHOUT_SYNC, "commits", "ledger", "budget"];
 const KILLS = sized(3, 10);
 
 const ignore = await lacksFuse() || await lacksPython();

@@ -180,7 +180,7 @@ export class CommitGuard implements ChangeGuard {
 
   /** A removal or a truncation cannot be undone, so the cluster must first accept the transaction's pages. */
   async #endJournal(path: Path, end: () => MaybePromise<void>): Promise<void> {
-    if (this.#connections.uses(path) && !this.#endsFailedTransaction(path)) {
+    if (isSuperJournal(path) || this.#connections.uses(path) && !this.#endsFailedTransaction(path)) {
       await this.#noteRejection(path, () => this.#tree.flush());
     }
     await andThen(end(), () => this.#tree.flush());

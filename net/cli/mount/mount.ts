@@ -30,8 +30,9 @@ export const MOUNT = clientCommand({
     "walraft mount data --replicate app.db=app --files app-files --exclude '/logs/*' --import",
   ],
   notes:
-    `A commit succeeds only after a majority of nodes has it. Without --files, the directory's other files stay on
-the local disk. Run the same command on a second machine: it waits, and takes over if the first one fails.
+    `A commit succeeds only after a majority of nodes has it. With --files, that holds for every SQLite database
+that is not excluded. Without it, only the named databases leave the local disk.
+Run the same command on a second machine: it waits, and takes over if the first one fails.
 Without a command, the mount stays in the foreground. With one, it exits with the command's exit code.
 
 Mounting needs FUSE and the schema permission. It marks each database as externally written, so the cluster

@@ -19,7 +19,8 @@ import time
 from pathlib import Path
 
 GIT_SETTINGS = ["user.name=test", "user.email=test@example.invalid", "gc.auto=0", "maintenance.auto=false"]
-LEDGER = "nested/deep/ledger.db"
+# No --replicate names these databases.
+LEDGERS = {"ledger": ("nested/deep/ledger.db", "wal"), "budget": ("nested/budget.sqlite", "delete")}
 COUNTERS = ["first", "nested/second"]
 DIGEST_LENGTH = 64
 
@@ -51,12 +52,13 @@ def prepare():
     git("-c", "init.defaultBranch=main", "init", "-q")
     git("commit", "-qm", "first", "--allow-empty")
     connect("app.db").executescript("PRAGMA journal_mode = wal; CREATE TABLE uploads (path PRIMARY KEY, digest)").close()
-    connect(LEDGER).executescript("""
-        PRAGMA journal_mode = wal;
-        CREATE TABLE entries (id INTEGER PRIMARY KEY, amount, note);
-        CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance);
-        WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 49) INSERT INTO accounts SELECT i, 0 FROM n;
-    """).close()
+    for path, journal_mode in LEDGERS.values():
+        connect(path).executescript(f"""
+            PRAGMA journal_mode = {journal_mode};
+            CREATE TABLE entries (id INTEGER PRIMARY KEY, amount, note);
+            CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance);
+            WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 49) INSERT INTO accounts SELECT i, 0 FROM n;
+        """).close()
 
 
 def uploads(log, rng):
@@ -98,17 +100,22 @@ def commits(log, rng):
             git("gc", "-q", "--prune=now")
 
 
-def ledger(log, rng):
-    """Uses a database that no --replicate names, with memory-mapped reads and frequent checkpoints."""
-    db = connect(LEDGER)
-    db.executescript("PRAGMA synchronous = full; PRAGMA mmap_size = 100000000; PRAGMA wal_autocheckpoint = 40")
+def budget(log, rng):
+    ledger(log, rng, "budget")
+
+
+def ledger(log, rng, name="ledger"):
+    """Uses memory-mapped reads and frequent checkpoints."""
+    db = connect(LEDGERS[name][0])
+    db.execute(f"PRAGMA synchronous = {rng.choice(['off', 'normal', 'full'])}")
+    db.executescript("PRAGMA mmap_size = 100000000; PRAGMA wal_autocheckpoint = 40")
     while True:
         amount = rng.randrange(100)
         db.execute("BEGIN IMMEDIATE")
         db.execute("UPDATE accounts SET balance = balance - ? WHERE id = ?", (amount, rng.randrange(50)))
         entry = db.execute("INSERT INTO entries VALUES (NULL, ?, ?)", (amount, rng.randbytes(rng.randrange(3000))))
         db.execute("COMMIT")
-        log("ledger", entry.lastrowid)
+        log(name, entry.lastrowid)
         if rng.random() < 0.03:
             db.execute("PRAGMA wal_checkpoint(truncate)")
 
@@ -136,7 +143,7 @@ def replacements(log, rng):
 
 def work(events, worker, seed):
     output = os.open(events, os.O_WRONLY | os.O_APPEND)
-    run = {each.__name__: each for each in (uploads, commits, ledger, counters, replacements)}[worker]
+    run = {each.__name__: each for each in (uploads, commits, ledger, budget, counters, replacements)}[worker]
     run(lambda *event: os.write(output, json.dumps(event).encode() + b"\n"), random.Random(seed))
 
 
@@ -165,18 +172,19 @@ def verify(events):
     git("fsck", "--full", "--strict", "--no-dangling")
     assert values("commits") <= set(git("rev-list", "HEAD").split()), "An acknowledged Git commit is missing"
 
-    db = connect(LEDGER)
-    assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
-    total = db.execute("SELECT (SELECT total(amount) FROM entries) + (SELECT total(balance) FROM accounts)")
-    assert total.fetchall() == [(0,)], "The ledger has part of a transaction"
-    assert values("ledger") <= {id for id, in db.execute("SELECT id FROM entries")}, "A ledger entry is missing"
+    for name, (path, _) in LEDGERS.items():
+        db = connect(path)
+        assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+        total = db.execute("SELECT (SELECT total(amount) FROM entries) + (SELECT total(balance) FROM accounts)")
+        assert total.fetchall() == [(0,)], f"The {name} has part of a transaction"
+        assert values(name) <= {id for id, in db.execute("SELECT id FROM entries")}, f"A {name} entry is missing"
 
     first, second = (int(Path(name).read_text()) for name in COUNTERS)
     assert first - second in (0, 1), f"The counters {first} and {second} are from different instants"
     state = Path("state").read_bytes()
     assert state[:DIGEST_LENGTH] == digest(state[DIGEST_LENGTH:]).encode(), "The replaced file is incomplete"
     assert Path("nested/link").read_text() == "secret" and os.stat("secret.key").st_mode & 0o777 == 0o600
-    print(", ".join(f"{len(values(kind))} {kind}" for kind in ("uploads", "deleted", "commits", "ledger")))
+    print(", ".join(f"{len(values(kind))} {kind}" for kind in ("uploads", "deleted", "commits", *LEDGERS)))
 
 
 command, directory, *arguments = sys.argv[1:]

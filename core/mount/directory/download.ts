@@ -47,8 +47,10 @@ export class Download {
   /** Removes the local chunks that the cluster has deleted, and returns where the files' new chunks are. */
   async #prepare(files: readonly Wanted[], since: number): Promise<FileRange[]> {
     const large = files.filter(([{ version }, { size }]) => version > 0 && size >= LARGE_FILE_BYTES);
-    const oldest = Math.max(since, Math.min(...large.map(([{ version }]) => version)));
-    const history = new ChunkHistory(large.length === 0 ? [] : await this.tree.chunkChanges(oldest));
+    const oldest = large.reduce((lowest, [{ version }]) => Math.min(lowest, version), Infinity);
+    const history = new ChunkHistory(
+      large.length === 0 ? [] : await this.tree.chunkChanges(Math.max(since, oldest)),
+    );
     const ranges: FileRange[][] = [];
     const shortened: Wanted[] = [];
     for (const [entry, row] of files) {

@@ -53,7 +53,7 @@ export async function checkKnownFiles(
       entry.accept(status, entry.hashes ?? hashes);
       for (const name of alike.keys()) changes.delete(name);
     }
-    if (isReowned) reowned.push(...alike.keys());
+    if (isReowned) { for (const name of alike.keys()) reowned.push(name); }
   }
   return { unproven, reowned };
 }

@@ -177,7 +177,7 @@ export class StoredTree {
     const shared = positions.map(({ writer, version }) =>
       Math.min(version, ends.find((end) => end.writer === writer)?.version ?? 0)
     );
-    return Math.max(0, ...shared);
+    return shared.reduce((highest, version) => Math.max(highest, version), 0);
   }
 
   async garbage(): Promise<number[]> {

@@ -80,6 +80,7 @@ async function writePages(disk: Disk, log: LogBytes, copy: CheckpointCopy, name:
   const sums = new SumsCopy(disk, copy, name);
   let file: DiskFile | undefined;
   try {
+    if (!disk.exists(databaseFile(name))) await disk.syncDirectory("db");
     file = disk.openFile(databaseFile(name), "write");
     await new PageCopy(file, log, copy, sums).run();
     await file.sync();

@@ -37,7 +37,5 @@ export async function placeBranch(disk: Disk, store: PageStore, branch: Database
 
 /** Frees the disk space of a copy that was not installed. */
 export async function removeDraft(disk: Disk, branch: Database): Promise<void> {
-  const path = databaseFile(draftName(branch));
-  if (disk.exists(path)) await disk.removeLarge(path);
-  removeFiles(disk, draftName(branch));
+  await removeFiles(disk, [draftName(branch)]);
 }

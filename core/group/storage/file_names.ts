@@ -19,13 +19,13 @@ import { isForeignName } from "./own_files.ts";
 export async function settleFileNames(disk: Disk, store: PageStore): Promise<void> {
   // Leftovers of a failed first checkpoint must not be mistaken for renamed files.
   for (const { id, name } of withoutRecord(disk, new Set(disk.list("db")))) {
-    if (store.get(id) !== undefined || !isForeignName(disk, name)) removeFiles(disk, name);
+    if (store.get(id) !== undefined || !isForeignName(disk, name)) await removeFiles(disk, [name]);
   }
   const move = async (database: Database, to: string): Promise<void> => {
     // Skip a database whose rename is not published yet. If its files got the new name now, the node could
     // restart and find that name without knowing that the rename was committed.
     if (database.isBeingRenamed) return;
-    removeFiles(disk, to);
+    await removeFiles(disk, [to]);
     await disk.syncDirectory("db");
     await renameFiles(disk, database.fileName, to);
     database.fileName = to;

@@ -28,13 +28,24 @@ export function isForeignName(disk: Disk, name: string): boolean {
 }
 
 /** Removes each path that is a database file created by this node. */
-export async function removeOwnFiles(disk: Disk, paths: readonly string[]): Promise<void> {
+export function removeOwnFiles(disk: Disk, paths: readonly string[]): Promise<void> {
   const own = ENDINGS.flatMap((ending) =>
     paths.filter((path) => path.endsWith(ending) && isOwn(disk, path.slice(0, -ending.length)))
   );
-  for (const path of own) {
-    if (disk.exists(path)) await disk.removeLarge(path);
+  return removeInOrder(disk, own);
+}
+
+/** Removes files of one directory. A checksum file is removed only once the removal of its `.db` file is durable. */
+export async function removeInOrder(disk: Disk, paths: readonly string[]): Promise<void> {
+  const isFirst = (path: string): boolean => path.endsWith(".meta") || path.endsWith(".db");
+  let directory: string | undefined;
+  for (const path of paths.filter(isFirst)) {
+    if (!disk.exists(path)) continue;
+    await disk.removeLarge(path);
+    directory = path.slice(0, path.lastIndexOf("/"));
   }
+  if (directory !== undefined) await disk.syncDirectory(directory);
+  for (const path of paths) if (!isFirst(path) && disk.exists(path)) await disk.removeLarge(path);
 }
 
 /**

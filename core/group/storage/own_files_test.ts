@@ -1,11 +1,12 @@
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { RollbackCluster } from "../../../tests/support/rollback_cluster.ts";
-import { SimDisk } from "../../../tests/support/sim_disk.ts";
+import { SimCrash, SimDisk } from "../../../tests/support/sim_disk.ts";
 import type { Disk } from "../../base/ports.ts";
 import { readWholeFile } from "../../log/replace_file.ts";
+import { copyPages } from "../../pages/checkpoint_file.ts";
 import { PageSumWriter } from "../../pages/page_sums.ts";
-import { removeOrphans } from "./checkpoints.ts";
+import { removeFiles, removeOrphans } from "./checkpoints.ts";
 
 const FOREIGN = [
   "db/app.db",
@@ -95,4 +96,25 @@ Deno.test("removeOrphans() removes what an interrupted drop, first checkpoint or
   await new PageSumWriter(disk, "db/dropped.sum", 4096).finish();
   await removeOrphans(disk, []);
   deepStrictEqual(disk.list("db"), ["users.db"]);
+});
+
+Deno.test("no file is orphaned by a power failure during a first checkpoint or a removal", async () => {
+  const copy = { databaseId: 1, index: 9, file: "db/gone.db", pageSize: 512, pageCount: 2, keepPageCount: 0 };
+  const removals = [(disk: Disk) => removeOrphans(disk, []), (disk: Disk) => removeFiles(disk, ["gone"])];
+  for (let seed = 0; seed < 400; seed++) {
+    const disk = new SimDisk({ seed });
+    disk.makeDirectory("db");
+    await disk.syncDirectory("");
+    disk.crashAtOperation(disk.operationCount + 1 + seed % 20);
+    const failure = await copyPages(disk, { readAt() {} }, {
+      ...copy,
+      versionOf: () => undefined,
+      record: undefined,
+    })
+      .then(() => removals[Math.floor(seed / 20) % 2]!(disk)).catch((error) => error);
+    ok(failure === undefined || failure instanceof SimCrash, failure);
+    disk.crash();
+    await removeOrphans(disk, []);
+    deepStrictEqual(disk.list("db"), [], `seed ${seed}`);
+  }
 });

@@ -134,6 +134,8 @@ export class SnapshotFetch {
     let opened: DiskFile | undefined;
     const own = ownPages(database);
     try {
+      // After a crash, only the checksum file marks the staged file as the node's own.
+      if (!disk.exists(stagedFile(id))) await disk.syncDirectory(SNAPSHOT_DIRECTORY);
       const file = opened = disk.openFile(stagedFile(id), "write");
       const addSums = (bytes: Uint8Array): void => {
         for (let at = 0; at < bytes.length; at += pageSize) {

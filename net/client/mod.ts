@@ -76,6 +76,8 @@ export type {
   DatabaseQuota,
   MemberChange,
   MemberInfo,
+  MountInfo,
+  MountReport,
   NewMember,
   Quota,
   QuotaChange,

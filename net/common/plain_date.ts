@@ -15,9 +15,12 @@ export function plainDate(value: unknown): Date | undefined {
   }
 }
 
-/** Returns what a valid `Date` becomes in JSON. Its own format stays if that is exact UTC, or has no time of day. */
+/** Matches an ISO 8601 time that is followed by `Z`, an offset or the name of a zone. */
+const HAS_ZONE = /^[+-]?\d+-\d\d-\d\dT[\d:.,]*[^\d:.,]/;
+
+/** Returns what a valid `Date` becomes in JSON. Its own format stays if that is exact UTC, or has no time zone. */
 export function dateJson(own: unknown, plain: Date): unknown {
-  if (typeof own !== "string" || !/^[+-]?\d+-\d\d-\d\dT/.test(own)) return own;
+  if (typeof own !== "string" || !HAS_ZONE.test(own)) return own;
   const iso = plain.toISOString();
   return own.endsWith("Z") && own.startsWith(iso.slice(0, -".000Z".length)) ? own : iso;
 }

@@ -28,14 +28,14 @@ export interface DatabaseInfo {
 }
 
 /** Only a mount with `--files` reports these fields. */
-interface MountReport {
+export interface MountReport {
   /** The version of the files that the mount has. */
   readonly position?: number;
   /** The number of local files that the mount has set aside. */
   readonly setAside?: number;
 }
 
-interface MountInfo extends MountReport {
+export interface MountInfo extends MountReport {
   readonly database: string;
   readonly owner: string;
   /** Present if the size quota rejected a commit in the last 5 minutes. */

@@ -3,7 +3,7 @@
  * turns, and a write of their parent waits until the open one has ended.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
-import { TIMING, type Timing, type Transaction } from "../transactions/transaction.ts";
+import { type Timing, Transaction } from "../transactions/transaction.ts";
 import { isCertainlyRead } from "../values/call_arguments.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import { isStartedBy, runAs } from "./callback_context.ts";
@@ -52,7 +52,7 @@ export class NestedTransactions {
 
   constructor(tx: Transaction, runLogged: RunLogged) {
     this.#tx = tx;
-    this.#timing = tx[TIMING];
+    this.#timing = Transaction.timingOf(tx);
     this.#runLogged = runLogged;
   }
 

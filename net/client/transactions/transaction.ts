@@ -59,9 +59,7 @@ interface Settings extends ReportTarget, Partial<Pick<TransactionTarget, "guard"
   readonly defaults: ValueDefaults & ReportTarget["defaults"];
 }
 
-/** The key of a transaction's clock and deadline. It is internal. */
-export const TIMING: unique symbol = Symbol.for("walraft.timing");
-
+/** A transaction's clock and deadline. */
 export interface Timing {
   readonly runtime: Pick<Runtime, "nowMs" | "startTimer">;
   readonly deadlineMs: number;
@@ -87,8 +85,9 @@ export class Transaction {
     this.#stream = stream;
   }
 
-  get [TIMING](): Timing {
-    return { runtime: this.#settings.runner.runtime, deadlineMs: this.#settings.deadlineMs ?? Infinity };
+  /** @internal Lets the ORM adapters limit their waits. */
+  static timingOf(tx: Transaction): Timing {
+    return { runtime: tx.#settings.runner.runtime, deadlineMs: tx.#settings.deadlineMs ?? Infinity };
   }
 
   /** Runs one read or write statement. If it fails, it has no effect and the transaction can continue. */

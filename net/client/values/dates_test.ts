@@ -68,8 +68,17 @@ Deno.test("asOf, runAt, JSON and procedures take a Date as its instant", async (
   db.close();
 });
 
-Deno.test("JSON keeps a Date's own format if it is exact or has no time of day, but runAt does not", () => {
-  for (const json of ["2026-03-01", "2026-03-01T10:00:00Z", "2026-03-01T10:00:00.000000123Z", 7]) {
+Deno.test("JSON keeps a Date's own format if it is exact or has no time zone, but runAt does not", () => {
+  for (
+    const json of [
+      "2026-03-01",
+      "2026-03-01T05:00",
+      "2026-03-01T05:00:00.000",
+      "2026-03-01T10:00:00Z",
+      "2026-03-01T10:00:00.000000123Z",
+      7,
+    ]
+  ) {
     const date = Object.assign(new Date(ISO), { toJSON: () => json });
     const { data, run_at } = pack(toJobInput("a", date, { runAt: date })) as Record<string, unknown>;
     deepStrictEqual([data, run_at], [json, ISO]);

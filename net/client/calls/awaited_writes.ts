@@ -3,7 +3,8 @@
  * transaction loses the write lock, so every rerun would fail, and would repeat the write.
  *
  * An async stack trace lists exactly the functions that await a call. AsyncLocalStorage would also match writes
- * that the callback merely started, and browsers lack it. An engine without such traces detects nothing.
+ * that the callback merely started, and browsers lack it. Such a trace ends at a promise that is wrapped or has a
+ * second handler, so a callback that continues in the same turn as a blocked write counts too.
  */
 import { errorWithFrames } from "./call_trace.ts";
 
@@ -12,9 +13,13 @@ export interface WriteWatch {
   readonly path: string;
   /** Whether the transaction may have blocked a write. Other writes do not pay for a stack trace. */
   readonly isSuspect: () => boolean;
+  /** Called when a write that the transaction may have blocked has succeeded. */
+  readonly onBlockedWrite?: () => void;
   hasAwaitedWrite: boolean;
 }
 
+/** The writes that start after a transaction has lost its lock are faster. */
+const BLOCKED_MS_MIN = 1_000;
 /** Enough for an ORM and several layers of an application. */
 const FRAMES_MAX = 200;
 
@@ -37,10 +42,11 @@ export function watchWrites<T>(watch: WriteWatch, work: () => Promise<T>): Promi
 }
 
 /** Must be called by the async function that awaited the write's response. */
-export function noteWrite(path: string): void {
+export function noteWrite(path: string, durationMs: number): void {
   let stack: string | undefined;
   for (const [name, watch] of watches) {
     if (!watch.isSuspect() || !path.startsWith(`${watch.path}/`)) continue;
+    if (durationMs >= BLOCKED_MS_MIN) watch.onBlockedWrite?.();
     watch.hasAwaitedWrite ||= (stack ??= String(errorWithFrames(FRAMES_MAX).stack)).includes(name);
   }
 }

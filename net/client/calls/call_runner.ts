@@ -117,6 +117,7 @@ type AttemptLimits = Pick<
 >;
 
 interface Outcome {
+  readonly startMs: number;
   readonly url: string;
   readonly cluster: ClusterLink;
   readonly response: Json | Response;
@@ -184,7 +185,7 @@ export class CallRunner {
       throw trace.place(error);
     }
     const response = outcome.response as Json;
-    if (call.isWrite) noteWrite(call.path);
+    if (call.isWrite) noteWrite(call.path, this.runtime.nowMs() - outcome.startMs);
     if (typeof response.index !== "number") return response;
     outcome.renew?.(response.index);
     this.sawIndex(response.index, outcome.cluster);
@@ -288,7 +289,7 @@ export class CallRunner {
           }
           cluster.topology.onResponse(url);
           call.onNode?.(url, cluster);
-          return { url, cluster, response, renew };
+          return { startMs, url, cluster, response, renew };
         } catch (error) {
           progress.tried = [...progress.tried, url];
           if (isWalraftError(error, "unauthorized") && await this.#refreshToken(progress)) continue;

@@ -167,6 +167,23 @@ test("a callback that awaits a write through db is not rerun", 1, async (fixture
   assert.deepEqual(await values(db), ["db", "db", "db"]);
 });
 
+test("a callback is not rerun if it awaits a wrapped write through db", 1, async ({ db }) => {
+  const wrappers = [
+    (write: Promise<unknown>) =>
+      new Promise((resolve, reject) => write.then((value) => resolve(value), reject)),
+    (write: Promise<unknown>) => (write.catch(() => {}), write),
+  ];
+  for (const [at, wrap] of wrappers.entries()) {
+    const work = db.transaction(async (tx) => {
+      await tx.run(INSERT, ["tx"]);
+      await wrap(db.execute(INSERT, ["db"]));
+      if (at === 0) await tx.run(INSERT, ["tx"]);
+    });
+    await assert.rejects(work, { retry: "never", message: /use tx instead of db/ });
+  }
+  assert.deepEqual(await values(db), ["db", "db"]);
+});
+
 test("a slow callback is rerun if it did not await the write that took its lock", 1, async (fixture) => {
   const { db } = fixture;
   let runs = 0;

@@ -50,7 +50,12 @@ export async function runTransaction<T>(
     const tx = new Transaction(stream, target);
     const startMs = runtime.nowMs();
     const isSuspect = (): boolean => stream.mayHoldLock && runtime.nowMs() - startMs > SUSPECT_AFTER_MS;
-    const watch = { path, isSuspect, hasAwaitedWrite: false };
+    const onBlockedWrite = (): void => {
+      if (stream.onRequest !== undefined) return;
+      stream.onRequest = () => watch.hasAwaitedWrite = true;
+      runtime.startTimer(0, () => stream.onRequest = undefined);
+    };
+    const watch = { path, isSuspect, onBlockedWrite, hasAwaitedWrite: false };
     let isCommitting = false;
     try {
       const value = await stream.unlessAborted(watchWrites(watch, () => work(tx)));

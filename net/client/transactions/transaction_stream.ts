@@ -71,6 +71,9 @@ export class TransactionStream {
   readonly #aborted: Promise<never> | undefined;
   #stopWatching: () => void = () => {};
 
+  /** Called before each request. */
+  onRequest: (() => void) | undefined;
+
   constructor(options: StreamOptions) {
     this.#options = options;
     this.#aborted = options.signal ? this.#watch(options.signal) : undefined;
@@ -289,6 +292,7 @@ export class TransactionStream {
   ): Promise<
     { readonly response?: { readonly result: BatchResult }; readonly error?: { readonly error: object } }[]
   > {
+    this.onRequest?.();
     const baton = this.#baton;
     const text = JSON.stringify({
       baton,

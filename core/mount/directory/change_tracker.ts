@@ -17,11 +17,8 @@ import type { LocalEntry, TrackedTree } from "./tracked_tree.ts";
 import { Turns } from "./turns.ts";
 import type { WorkingCopy } from "./working_copy.ts";
 
-/**
- * While batches fail, some writes are accepted up to this backlog, which each attempt holds in memory: those from
- * shared mappings, whose loss would be silent, and those of SQLite's rollbacks and checkpoints.
- */
-export const FAILING_BACKLOG_BYTES = 32 * 1024 * 1024;
+/** While batches fail, the writes from shared mappings are accepted up to this backlog. Their loss would be silent. */
+const MAPPED_BACKLOG_BYTES = 32 * 1024 * 1024;
 /** How often a rename sends files ahead, if other operations keep moving them. */
 const SEND_AHEAD_ATTEMPTS = 3;
 
@@ -62,7 +59,7 @@ export class ChangeTracker {
   ): MaybePromise<void> {
     const entry = this.#checkedEntry(file);
     if (entry === undefined) return work();
-    if (!isMapped || this.#shipper.backlog.bytes > FAILING_BACKLOG_BYTES) this.#shipper.requireHealthy();
+    if (!isMapped || this.#shipper.backlog.bytes > MAPPED_BACKLOG_BYTES) this.#shipper.requireHealthy();
     return this.#write(entry, file, at, length, work);
   }
 

@@ -204,3 +204,20 @@ Deno.test("a rename or a link cannot add a file that a successor could not resto
     await b.mount();
     deepStrictEqual(b.disk.describe().map((line) => line.split(" ")[0]), ["file"]);
   }));
+
+Deno.test("a link that leaves the directory through another link is reported, and a cycle is not", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    await files.makeDirectories("dir");
+    const links = {
+      "dir/up": "..",
+      "a": "b",
+      "b": "a",
+      "inside": "dir/up/dir",
+      "outside": "dir/up/../secret",
+    };
+    for (const [path, target] of Object.entries(links)) await files.symlink(path, target);
+    await files.symlink("x.log", "/etc");
+    await files.symlink("through", "/data/x.log/hosts");
+    deepStrictEqual(a.log.match(/(?<=not replicated: )\w+/g), ["outside", "through"]);
+  }));

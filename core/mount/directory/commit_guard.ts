@@ -1,7 +1,7 @@
 import { andThen, attempt, catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import { FrameHeader } from "../wal_format.ts";
 import type { ChangeGuard, GuardedFile, SyncCall } from "./change_guard.ts";
-import { type ChangeTracker, FAILING_BACKLOG_BYTES } from "./change_tracker.ts";
+import type { ChangeTracker } from "./change_tracker.ts";
 import type { Entry } from "./entry.ts";
 import { SqliteConnections } from "./sqlite_connections.ts";
 import {
@@ -18,6 +18,8 @@ import type { WorkingCopy } from "./working_copy.ts";
 
 /** The index of a WAL with two million frames. A larger `-shm` file is treated like any other. */
 const WAL_INDEX_BYTES_MAX = 16 * 1024 * 1024;
+/** While batches fail, a rollback or a checkpoint is sent as one batch, which takes twice its size in memory. */
+const RECOVERY_BYTES_MAX = 128 * 1024 * 1024;
 
 /**
  * Makes the commits of the SQLite databases among an owner's ordinary files wait for the cluster. They wait in the
@@ -204,7 +206,7 @@ export class CommitGuard implements ChangeGuard {
   /** While batches fail, a rollback may overwrite its database, and a checkpoint may also extend it. */
   #mayRecover(file: GuardedFile, path: Path, end: number): boolean {
     const { isFailing, backlog } = this.#tree.shipper;
-    if (!isFailing || backlog.bytes > FAILING_BACKLOG_BYTES) return false;
+    if (!isFailing || backlog.bytes > RECOVERY_BYTES_MAX) return false;
     if (path !== databaseOf(path) || !this.#connections.uses(path)) return false;
     return end <= file.status().size || isInWalMode(this.#copy.disk, path);
   }

@@ -4,8 +4,7 @@ import { listed, Rejection } from "./errors.ts";
 import type { LocalDirectory } from "./ports.ts";
 import { joinPath, parentOf, type Path, textOfPath, TOP, typeOf } from "./stored_format.ts";
 
-/** Linux cannot resolve a path with a longer name or with more symbolic links. */
-const NAME_BYTES_MAX = 255;
+/** Linux resolves no path through more symbolic links. */
 const LINKS_MAX = 40;
 
 export function requirePathLength(path: Path): void {
@@ -44,7 +43,6 @@ export function leavesDirectory(disk: LocalDirectory, path: Path): boolean {
     if (name === "" || name === ".") continue;
     if (name === ".." && resolved === TOP) return true;
     const next = name === ".." ? parentOf(resolved) : joinPath(resolved, name);
-    if (name.length > NAME_BYTES_MAX) return false;
     if (typeOf(disk.status(next)) !== "symlink") {
       resolved = next;
       continue;

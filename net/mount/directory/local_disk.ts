@@ -192,7 +192,9 @@ function unlessMissing<T>(work: () => T): T | undefined {
   try {
     return work();
   } catch (error) {
-    if (hasErrno(error, Errno.NOENT) || hasErrno(error, Errno.NOTDIR)) return undefined;
+    if ([Errno.NOENT, Errno.NOTDIR, Errno.NAMETOOLONG].some((errno) => hasErrno(error, errno))) {
+      return undefined;
+    }
     throw error;
   }
 }

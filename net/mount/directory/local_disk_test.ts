@@ -77,7 +77,7 @@ Deno.test("LocalDisk keeps names that are not UTF-8, exact times, modes and link
   notStrictEqual(disk.status("b")!.identity, disk.status("\xff")!.identity);
   throws(() => disk.open("b", "create"), /exists/);
   throws(() => disk.removeDirectory("\xff"), /not empty/);
-  deepStrictEqual([disk.status("missing/a"), disk.status("b/a")], [undefined, undefined]);
+  for (const path of ["missing/a", "b/a", "n".repeat(256)]) strictEqual(disk.status(path), undefined);
   ok(disk.freeBytes() > 0);
   await Promise.all([disk.syncDirectory("\xff"), disk.syncAll()]);
 });

@@ -1,4 +1,4 @@
-import { assert } from "../assert.ts";
+import { assert, assertDefined } from "../assert.ts";
 
 interface Entry<V> {
   value: V;
@@ -16,6 +16,11 @@ export class RecentMap<K, V> {
   #weight = 0;
   /** Entries in eviction order. */
   readonly #entries = new Map<K, Entry<V>>();
+  /**
+   * Points to the oldest entry. A new iterator would have to skip the slots of all recently evicted entries, which in a
+   * large map takes far longer than the eviction.
+   */
+  #front: MapIterator<[K, Entry<V>]> | undefined;
 
   /** @param capacity the maximum total weight, which by default is the number of entries */
   constructor(capacity: number) {
@@ -59,6 +64,8 @@ export class RecentMap<K, V> {
 
   /** @returns whether the key was present */
   delete(key: K): boolean {
+    // An iterator that does not advance keeps every hash table that the map has replaced since.
+    this.#front = undefined;
     this.#weight -= this.#entries.get(key)?.weight ?? 0;
     return this.#entries.delete(key);
   }
@@ -68,18 +75,19 @@ export class RecentMap<K, V> {
   }
 
   clear(): void {
+    this.#front = undefined;
     this.#entries.clear();
     this.#weight = 0;
   }
 
   #forgetOne(): Entry<V> {
     // The loop terminates because it revisits a requeued entry at most once.
-    for (const [key, entry] of this.#entries) {
+    for (const front = this.#front ??= this.#entries.entries();;) {
+      const [key, entry] = assertDefined(front.next().value, "an entry to evict");
       this.#entries.delete(key);
       if (!entry.isUsed) return entry;
       entry.isUsed = false;
       this.#entries.set(key, entry);
     }
-    throw new Error("RecentMap found no entry to evict");
   }
 }

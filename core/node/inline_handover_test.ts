@@ -17,7 +17,7 @@ const SCHEMA = [
 const INSERT = "INSERT INTO t (v) VALUES (?) RETURNING id, v";
 const ALL = "SELECT id, v FROM t";
 /** Changes nothing, and needs an executor. */
-const HANDOVER: Step = ["SELECT upper('a')"];
+const HANDOVER: Step = ["SELECT upper(trim('a'))"];
 
 class Cluster extends NodeCluster implements AsyncDisposable {
   static async open(tuning: NodeTuning = {}, databases = ["main"]): Promise<Cluster> {
@@ -173,7 +173,7 @@ for (const [loss, isSurvived] of [["killed once", true], ["killed each time", fa
       if (loss === "killed once" && runCount++ > 0) return false;
       throw new Error("Killed through no fault of the statement");
     };
-    const moved = cluster.run(open, ["INSERT INTO t (v) VALUES (lower('MOVED'))"]);
+    const moved = cluster.run(open, ["INSERT INTO t (v) VALUES (lower(trim('MOVED')))"]);
     if (isSurvived) await moved.then(() => cluster.run(open, ["COMMIT"]));
     else await rejects(moved, { code: "engine_failed" });
     strictEqual(open.isOpen, false);

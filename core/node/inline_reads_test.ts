@@ -100,7 +100,7 @@ Deno.test("a query no longer runs inline after a schema change makes its view ex
     await warm(cluster, read, sql, [3]);
     await cluster.finish(cluster.write(1, "DROP VIEW w"));
     await rejects(read(sql, [3]), { code: "sql_error" });
-    await cluster.finish(cluster.write(1, "CREATE VIEW w AS SELECT id, upper(v) AS v FROM t"));
+    await cluster.finish(cluster.write(1, "CREATE VIEW w AS SELECT id, upper(trim(v)) AS v FROM t"));
     const before = shortReads(cluster);
     for (let run = 0; run < RUNS; run++) deepStrictEqual(await read(sql, [3]), [["V3"]]);
     strictEqual(shortReads(cluster), before);
@@ -150,7 +150,7 @@ Deno.test("a query still runs inline after a parameter mismatch", async () => {
 Deno.test("queries that call functions or write never run inline", async () => {
   await withRows(async (cluster, read) => {
     for (let run = 0; run < RUNS; run++) {
-      deepStrictEqual(await read("SELECT upper(v) FROM t WHERE id = ?", [2]), [["V2"]]);
+      deepStrictEqual(await read("SELECT upper(trim(v)) FROM t WHERE id = ?", [2]), [["V2"]]);
       await rejects(read("DELETE FROM t WHERE id = ?", [2]), { code: "read_only" });
       await rejects(read("SELECT missing FROM t WHERE id = ?", [2]), { code: "sql_error" });
     }

@@ -119,7 +119,7 @@ Deno.test("writes with large parameters, functions or triggers never run inline"
     await run("CREATE TRIGGER hears AFTER INSERT ON t BEGIN INSERT INTO heard VALUES (new.v); END");
     for (let row = 0; row < 40; row++) {
       ok(!await isShort(cluster, () => run(INSERT, [`trigger ${row}`])));
-      ok(!await isShort(cluster, () => run("UPDATE heard SET v = upper(v) WHERE rowid = ?", [row])));
+      ok(!await isShort(cluster, () => run("UPDATE heard SET v = upper(trim(v)) WHERE rowid = ?", [row])));
     }
     strictEqual((await cluster.rows(1, "SELECT * FROM heard")).length, 40);
   });
@@ -245,7 +245,7 @@ Deno.test("a slow write moves the session to an executor for ten seconds", async
     let short = 0;
     for (let round = 0; round < 100; round++) {
       if (await isShort(cluster, () => run(INSERT, [`short ${round}`]))) short++;
-      await run(`UPDATE t SET v = upper(v) WHERE id = ${round}`);
+      await run(`UPDATE t SET v = upper(trim(v)) WHERE id = ${round}`);
     }
     ok(short <= 2, String(short));
     await cluster.advance(10_000);

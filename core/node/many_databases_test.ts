@@ -12,7 +12,7 @@ const ADD = "UPDATE t SET n = n + 1 WHERE id = 1";
 const GET = "SELECT name, n FROM t WHERE id = 1";
 /** The function keeps these two statements off the main thread. */
 const ADD_IN_EXECUTOR = "UPDATE t SET n = n + length('x') WHERE id = 1";
-const GET_IN_EXECUTOR = "SELECT lower(name), n FROM t WHERE id = 1";
+const GET_IN_EXECUTOR = "SELECT lower(trim(name)), n FROM t WHERE id = 1";
 
 /** One node with databases that each hold their own name and a counter. */
 class Tenants {

@@ -37,9 +37,13 @@ const INLINE_OPERATIONS = words(`
   ClrSubtype IfEmpty
 `);
 const FUNCTION_OPERATIONS = words("Function PureFunc");
-/** SQLite's functions that cost no more than arithmetic on the same values. See also `AddedFunction.place`. */
+/**
+ * SQLite's functions that cost no more than arithmetic or a NOCASE comparison on the same values. See also
+ * `AddedFunction.place`.
+ */
 const INLINE_FUNCTIONS = words(`
   current_timestamp current_date current_time date time datetime julianday unixepoch abs sign round random typeof
+  lower upper
 `);
 const AGGREGATE_OPERATIONS = words("AggStep AggStep1 AggFinal AggValue");
 /** Aggregates that only add or compare. */

@@ -10,7 +10,7 @@ const SCHEMA = [
   "CREATE INDEX p_u ON p (u, created)",
   "CREATE TABLE w (k TEXT PRIMARY KEY, v BLOB) WITHOUT ROWID",
   "CREATE VIEW plain AS SELECT id, name FROM u WHERE age > 3",
-  "CREATE VIEW loud AS SELECT id, upper(name) AS name FROM u",
+  "CREATE VIEW loud AS SELECT id, upper(trim(name)) AS name FROM u",
 ];
 
 const SHORT = [
@@ -30,6 +30,7 @@ const SHORT = [
   "SELECT next FROM (SELECT id, age + 1 AS next FROM u) WHERE id = ?",
   "SELECT v FROM p JOIN u ON u.id = p.u JOIN w ON w.k = p.title WHERE p.id = ?",
   "SELECT datetime('now'), date(?), unixepoch(created), abs(u), round(created, 2), typeof(title), random() FROM p WHERE id = ?",
+  "SELECT upper(name) FROM u WHERE name = lower(?)",
   "SELECT 1",
 ];
 
@@ -99,7 +100,7 @@ const SHORT_WRITES = [
 
 const LONG_WRITES = [
   "INSERT INTO heard VALUES (?)",
-  "INSERT INTO u (name) VALUES (upper(?))",
+  "INSERT INTO u (name) VALUES (upper(trim(?)))",
   "DELETE FROM w",
   "CREATE TABLE x (a)",
   "INSERT INTO f VALUES (?)",

@@ -1,10 +1,9 @@
-import { createHmac } from "node:crypto";
-import { RecentMap } from "../../../core/base/collections/recent_map.ts";
+import { hash } from "node:crypto";
 import type { NodeId } from "../../../core/base/ids.ts";
 import { decodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
 
 /** A single-use token that a client presents to continue a stream. Each response carries the next baton. */
-interface Baton {
+export interface Baton {
   /** The node that holds the stream. */
   readonly member: NodeId;
   readonly stream: number;
@@ -20,20 +19,16 @@ interface Baton {
 }
 
 const MAC_CHARACTERS = 22;
-/** The number of signatures to keep. Each takes about 200 bytes, plus its owner's grants. */
-const MACS_MAX = 256;
 
 /**
  * Signs batons with a per-process key and binds each baton to its owner. A client cannot forge a baton for
  * another client's stream. A leaked baton, for example from a log file, works only for its owner.
  */
 export class BatonSigner {
-  readonly #key: Uint8Array;
-  /** A baton usually returns soon, and its signature then need not be computed again. */
-  readonly #macs = new RecentMap<string, string>(MACS_MAX);
+  readonly #key: string;
 
   constructor(key: Uint8Array) {
-    this.#key = key;
+    this.#key = key.toHex();
   }
 
   sign(
@@ -53,16 +48,13 @@ export class BatonSigner {
   }
 
   #mac(text: string): string {
-    const known = this.#macs.get(text);
-    if (known !== undefined) return known;
-    const mac = createHmac("sha256", this.#key).update(text).digest("base64url").slice(0, MAC_CHARACTERS);
-    this.#macs.set(text, mac);
-    return mac;
+    // SHA-3 has no length extension, so a key prefix is a secure MAC. The runtime's HMAC takes three times as long.
+    return hash("sha3-256", this.#key + text, "base64url").slice(0, MAC_CHARACTERS);
   }
 }
 
 /** The time that this takes does not reveal where the strings differ. */
-function isSameText(given: string, expected: string): boolean {
+export function isSameText(given: string, expected: string): boolean {
   let difference = given.length ^ expected.length;
   for (let at = 0; at < expected.length; at++) difference |= given.charCodeAt(at) ^ expected.charCodeAt(at);
   return difference === 0;
@@ -72,23 +64,19 @@ function isSameText(given: string, expected: string): boolean {
 export function readBaton(text: string): Baton | undefined {
   const match = /^(\d{1,15})\.(\d{1,15})\.(\d{1,15})\.([01])\.[\w-]{22}(?:~([\w-]+))?$/.exec(text);
   if (match === null) return undefined;
-  const [member, stream, sequence, inTransaction] = match.slice(1, 5).map(Number) as [
-    number,
-    number,
-    number,
-    number,
-  ];
-  const isReplaceable = /^0\d/.test(match[3]!);
-  const hasOwnTimeout = /^0\d/.test(match[2]!);
   return {
-    member,
-    stream,
-    sequence,
-    isInTransaction: inTransaction === 1,
-    isReplaceable,
-    hasOwnTimeout,
+    member: Number(match[1]),
+    stream: Number(match[2]),
+    sequence: Number(match[3]),
+    isInTransaction: match[4] === "1",
+    isReplaceable: hasFlag(match[3]!),
+    hasOwnTimeout: hasFlag(match[2]!),
     state: match[5],
   };
+}
+
+function hasFlag(digits: string): boolean {
+  return digits.length > 1 && digits[0] === "0";
 }
 
 /** Whether the baton's stream has a transaction. Unlike `isInTransaction`, this includes one that began with SAVEPOINT. */

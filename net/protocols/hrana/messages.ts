@@ -7,6 +7,7 @@ import { z } from "zod";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { RealLiteral } from "../../server/api/json_body.ts";
 import { IDEMPOTENCY_KEY } from "../../server/api/schemas.ts";
+import { TO_FIRST_ISSUE } from "../../server/api/validate.ts";
 
 const text = z.string().max(LIMITS.statementBytesMax);
 const sqlId = z.int32();
@@ -68,8 +69,17 @@ const Condition: z.ZodType<Condition> = z.lazy(() =>
   ])
 );
 
+/** Zod cannot compile a schema that contains a recursive one, so every request would be validated slowly. */
+const StepCondition = z.unknown().transform((value, { issues }): Condition => {
+  const { data, error } = Condition.safeParse(value, TO_FIRST_ISSUE);
+  for (const issue of error?.issues ?? []) issues.push({ ...issue, input: value } as z.core.$ZodRawIssue);
+  return data ?? z.NEVER;
+});
+
 export const Batch = z.object({
-  steps: z.array(z.object({ condition: optional(Condition), stmt: Stmt })).max(LIMITS.statementsPerBatchMax),
+  steps: z.array(z.object({ condition: optional(StepCondition), stmt: Stmt })).max(
+    LIMITS.statementsPerBatchMax,
+  ),
 });
 export type Batch = z.output<typeof Batch>;
 

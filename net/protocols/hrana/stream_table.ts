@@ -2,7 +2,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
-import { BatonSigner } from "./baton.ts";
+import { type Baton, BatonSigner, isSameText, readBaton } from "./baton.ts";
 import type { Stream } from "./stream.ts";
 
 const TICK_MS = 1_000;
@@ -14,6 +14,8 @@ interface Waiting {
   readonly stream: Stream;
   readonly sequence: number;
   readonly owner: string;
+  /** The baton that resumes an HTTP stream. */
+  readonly baton?: string;
   readonly expiresMs: Milliseconds;
   /** Whether the stream has no transaction, and its baton can revive it. */
   readonly isDisposable: boolean;
@@ -95,17 +97,8 @@ export class StreamTable {
   keep(stream: Stream, sequence: number, owner: string, state: string | undefined, isCursor = false): string {
     const { isBegun, holdsLock, isConcurrent } = stream.transaction;
     const id = ++this.#lastId;
-    this.#waiting.set(id, {
-      stream,
-      sequence,
-      owner,
-      expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
-      isDisposable: state !== undefined && !isBegun,
-      isReadingCursor: isCursor && state !== undefined && !holdsLock && !isConcurrent,
-    });
-    this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
     const { isInTransaction, isReplaceable, hasOwnTimeout } = stream;
-    const baton = {
+    const baton = this.#signer.sign({
       member: this.#member,
       stream: id,
       sequence,
@@ -113,8 +106,18 @@ export class StreamTable {
       isReplaceable,
       hasOwnTimeout,
       state,
-    };
-    return this.#signer.sign(baton, owner);
+    }, owner);
+    this.#waiting.set(id, {
+      stream,
+      sequence,
+      owner,
+      baton,
+      expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
+      isDisposable: state !== undefined && !isBegun,
+      isReadingCursor: isCursor && state !== undefined && !holdsLock && !isConcurrent,
+    });
+    this.#cancelTick ??= this.#clock.after(TICK_MS, () => this.#tick());
+    return baton;
   }
 
   /**
@@ -122,13 +125,21 @@ export class StreamTable {
    * restart
    */
   take(text: string, owner: string): { readonly stream: Stream; readonly sequence: number } {
-    const baton = this.#signer.verify(text, owner);
+    const baton = this.#verify(text, owner);
     const waiting = baton === undefined ? undefined : this.#waiting.get(baton.stream);
     if (baton === undefined || waiting === undefined) {
       throw streamExpired(baton !== undefined && !this.#released.delete(baton.stream));
     }
     this.#waiting.delete(baton.stream);
     return { stream: waiting.stream, sequence: waiting.sequence + 1 };
+  }
+
+  /** A baton that returns unchanged from its owner needs no second signature. */
+  #verify(text: string, owner: string): Baton | undefined {
+    const baton = readBaton(text);
+    const waiting = baton && this.#waiting.get(baton.stream);
+    const isIssued = waiting?.owner === owner && isSameText(text, waiting.baton ?? "");
+    return isIssued ? baton : this.#signer.verify(text, owner);
   }
 
   /** Closes the stream if it has no state, and returns whether it was closed. */

@@ -16,7 +16,7 @@ const WHOLE_BODY = "body";
  * Makes zod stop at the first issue, because only that issue is reported. Collecting the issues of 100,000
  * invalid statements would take two seconds.
  */
-const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
+export const TO_FIRST_ISSUE: z.core.ParseContextInternal<Issue> = { abortEarly: true };
 
 /** Each schema is compiled to one function on its first use. Zod reruns the original to explain a failure. */
 const compiled = new WeakMap<Schema, Schema>();

@@ -298,13 +298,11 @@ export class ExecutorSlot {
     this.checkCount = 0;
   }
 
-  /** Marks the executor as slow and lowers its priority, unless it holds a write lock that others may wait for. */
+  /** Marks the executor as slow and lowers its priority, unless it holds a write lock or runs a rehearsal. */
   demote(): void {
     this.isSlow = true;
     if (!this.isPacking) this.mayBeLarge = true;
-    if (this.hasLowPriority || this.isInTransaction || this.jobs.some(({ kind }) => kind === "writer")) {
-      return;
-    }
+    if (this.hasLowPriority || this.isInTransaction || this.jobs.some(delaysWriters)) return;
     this.hasLowPriority = true;
     this.executor.lowerPriority();
   }
@@ -425,6 +423,14 @@ const SLOW_CHECKS = 500;
 export const EXTRA_MAX = 16;
 /** One spare executor serves short statements, and the other takes the next statement that may be slow. */
 const SPARE_COUNT = 2;
+
+/**
+ * Other transactions may wait for a rehearsal's rows. It has its own time limit, so one that seems slow is usually
+ * running cold code on a busy machine, where a lower priority would stall it.
+ */
+function delaysWriters(job: Job): boolean {
+  return job.kind === "writer" || (job.kind === "query" && job.job.rehearsal !== undefined);
+}
 
 function isStalled({ isBusy, checkCount }: ExecutorSlot): boolean {
   return isBusy && checkCount >= STALLED_CHECKS;

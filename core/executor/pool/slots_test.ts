@@ -18,8 +18,8 @@ function start(countMax: number): { slots: ExecutorSlots; lowered: string[] } {
 }
 
 /** Runs a job that exceeds the limits on both CPU time and elapsed time. */
-function runSlow(slots: ExecutorSlots, slot: ExecutorSlot, kind: Job["kind"]): void {
-  slot.begin([{ jobId: 1, job: { kind, job: {} } as Job, runMsMax: 1 }], "long", 0);
+function runSlow(slots: ExecutorSlots, slot: ExecutorSlot, kind: Job["kind"], job = {}): void {
+  slot.begin([{ jobId: 1, job: { kind, job } as Job, runMsMax: 1 }], "long", 0);
   slots.onCpuUsed(slot, 5_000);
   for (let count = 0; count < 600; count++) slots.look();
   slot.finishJob(1);
@@ -51,4 +51,13 @@ Deno.test("slow queries prefer low-priority executors, and slow writes use them 
   const { slots: few } = start(2);
   runSlow(few, few.all[0]!, "query");
   deepStrictEqual(namesOf(few.forLong("write")), ["executor-1"]);
+});
+
+Deno.test("a demoted executor keeps its priority while it runs a rehearsal", () => {
+  const { slots, lowered } = start(2);
+  const slot = slots.all[0]!;
+  runSlow(slots, slot, "query", { rehearsal: {} });
+  deepStrictEqual([slot.isSlow, lowered], [true, []]);
+  runSlow(slots, slot, "query");
+  deepStrictEqual(lowered, [slot.name]);
 });

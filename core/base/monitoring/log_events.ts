@@ -168,6 +168,10 @@ const STATEMENTS = {
   ],
   slow_statement: ["info", "A statement took at least `--slow`. A node logs up to ten every ten seconds."],
   slow_statements_left_out: ["info", "The number of `slow_statement` events that the rate limit suppressed."],
+  write_lock_contended: [
+    "info",
+    "A database's transactions keep waiting for the write lock; concurrent transactions may help. Logged at most daily.",
+  ],
   statement_refused: [
     "warn",
     "A statement repeatedly ended its executor, so the node rejects it for a while.",

@@ -20,6 +20,7 @@ import { CatalogChanges, isCleanCopy } from "./catalog_changes.ts";
 import { CommitNotices } from "./commit_notices.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { ConcurrentDatabases } from "../concurrent/concurrent_databases.ts";
+import { LockAdvice } from "../concurrent/lock_advice.ts";
 import { requireValidName } from "../database_name.ts";
 import { DatabaseWriters } from "./database_writer.ts";
 import { DeferredTransaction, type DeferredTransactionDeps } from "./deferred_transaction.ts";
@@ -91,6 +92,7 @@ export class WritePath {
   readonly #deps: WritePathDeps;
   readonly #log: LeaderLog;
   readonly #writers: DatabaseWriters;
+  readonly #advice: LockAdvice;
   readonly #notices: CommitNotices;
   readonly #deferredDeps: DeferredTransactionDeps;
   #isStopped = false;
@@ -126,6 +128,7 @@ export class WritePath {
     const largeCommits = new LargeCommits(deps);
     this.largeCommits = largeCommits;
     const concurrent = this.concurrent = new ConcurrentDatabases(deps);
+    this.#advice = new LockAdvice({ ...deps, concurrent });
     const shared = { ...deps, concurrent, log, commits, largeCommits, nextBatchNumber: () => ++batchNumber };
     const writers = this.#writers = new DatabaseWriters(shared);
     this.catalog = new CatalogChanges({ ...deps, log, writers });
@@ -359,7 +362,9 @@ export class WritePath {
       const database = this.#forTurn(name) ?? await this.catalog.notFound(name, deadlineMs);
       const requestIndex = isNew ? undefined : this.#deps.driver.raft.lastIndex;
       const pendingOf = (turn: Turn<Transaction>): Pending => ({ ...own, ...turn, ...upgrade, requestIndex });
+      const queuedMs = this.#deps.clock.nowMs();
       const transaction = await this.#turn(database, deadlineMs, pendingOf, signal, isNew);
+      this.#advice.onGranted(database, queuedMs);
       return this.catalog.isUnused(database) ? this.#asFirstWrite(transaction, database) : transaction;
     }
     return new DeferredTransaction(name, { access, ...own }, this.#deferredDeps);

@@ -444,6 +444,9 @@ function closedOnce(view: View): View {
     index: view.index,
     namedAt: view.namedAt,
     requireRetained: () => view.requireRetained(),
+    get isExpired(): boolean {
+      return view.isExpired;
+    },
     close: () => {
       if (isOpen) view.close();
       isOpen = false;

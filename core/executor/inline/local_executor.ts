@@ -26,6 +26,8 @@ export interface InlineWorkOptions {
   readonly sessionBytesMax?: number | undefined;
   /** Moves writer sessions to the main thread even if that does not pay off, so that short tests see many moves. */
   readonly isEager?: boolean | undefined;
+  /** Makes a transaction's statement wait for a later turn if it returns true. No turn is long on a simulated clock. */
+  readonly isTurnLong?: (() => boolean) | undefined;
 }
 
 export interface LocalExecutorOptions extends InlineWorkOptions {
@@ -102,7 +104,7 @@ export class LocalExecutor implements Executor {
     const journalBytes = this.#bytesMax * JOURNAL_SHARE;
     this.transactions = new InlineTransactions(this.#runner.statements, journalBytes, options.isEager);
     this.slot = new ExecutorSlot("main thread", options.segments, () => this);
-    this.turn = new TurnBudget(options.endOfTurn, options.onNextTurn);
+    this.turn = new TurnBudget(options.clock, options.endOfTurn, options.onNextTurn);
   }
 
   get sessionBytes(): number {
@@ -164,6 +166,11 @@ export class LocalExecutor implements Executor {
     const schemaCookie = this.#runner.statements.schemaCookie(database, { sql, options });
     if (schemaCookie === undefined) return undefined;
     return { groupId: database.groupId, databaseId: database.id, sql, options, schemaCookie };
+  }
+
+  /** See `TurnBudget.shouldWait`. */
+  shouldWait(database: Database): boolean {
+    return this.turn.shouldWait(database) || this.#options.isTurnLong?.() === true;
   }
 
   /** Runs a query at the given index. Returns undefined if an executor must run it instead. */

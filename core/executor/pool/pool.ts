@@ -1,6 +1,8 @@
 import type { LtxHeader } from "../../archive/ltx/header.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
 import type { GroupId, Milliseconds } from "../../base/ids.ts";
+import type { MaybePromise } from "../../base/async/maybe_promise.ts";
+import type { CancelSignal } from "../../base/ports.ts";
 import type { BranchOrder, CheckpointOrder } from "../../pages/checkpoint_plan.ts";
 import type { CheckedFile } from "../../sql/check_file.ts";
 import type { Database, View } from "../../pages/database.ts";
@@ -150,6 +152,22 @@ export class SqlPool {
     viewIndex = database.published,
   ): EncodedFields | undefined {
     return this.#localFor(database, query)?.read(database, query, viewIndex);
+  }
+
+  /**
+   * Like `readInline`, for a statement of a transaction. If this turn has no time left, the statement waits for a later
+   * one, because an executor would save this thread little and would need several times as long.
+   * @param view must stay open until the statement has ended
+   */
+  readInTurn(view: View, query: InlineQuery, signal?: CancelSignal): MaybePromise<EncodedFields | undefined> {
+    const run = (): EncodedFields | undefined =>
+      signal?.aborted === true || view.isExpired
+        ? undefined
+        : this.readInline(view.database, query, view.index);
+    const local = this.#local;
+    const waits = local?.shouldWait(view.database) === true &&
+      this.inlineSql(view.database, query) !== undefined;
+    return waits ? local.turn.later(view.database, run) : run();
   }
 
   /** Like `readInline`, for a result that may be discarded. The returned function counts the query and returns its result. */

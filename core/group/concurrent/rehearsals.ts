@@ -160,9 +160,11 @@ export class Rehearsals {
       rehearsal,
       isRerun: attempt.count > 1,
     };
-    const running =
-      (signal?.aborted === true ? undefined : pool.readInline(view.database, query, view.index)) ??
-        outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal }));
+    const running = andThen(
+      pool.readInTurn(view, query, signal),
+      (fields): MaybePromise<EncodedFields | NodeError> =>
+        fields ?? outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal })),
+    );
     return andThen(running, (fields) => {
       if (fields instanceof NodeError) return reasonFor(fields, isNewView);
       this.#checkedView = view;

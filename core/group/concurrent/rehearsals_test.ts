@@ -32,7 +32,7 @@ function open({ client, view }: { client?: ClientState; view?: View } = {}) {
   const responses: (EncodedFields | Error | (() => EncodedFields))[] = [];
   const pool = {
     inline: undefined as ((...given: unknown[]) => EncodedFields) | undefined,
-    readInline: (...given: unknown[]) => pool.inline?.(...given),
+    readInTurn: (...given: unknown[]) => pool.inline?.(...given),
     read(view: View, job: { rehearsal: Rehearsal }) {
       const earlier = job.rehearsal.earlier.map(({ sql }) => sql);
       const { repeatedCostMax: _, isLockingRead: __, ...rest } = job.rehearsal;
@@ -107,14 +107,12 @@ Deno.test("Rehearsals takes only writes as the base of later statements", async 
   ]);
 });
 
-Deno.test("Rehearsals runs a statement inline unless it is already canceled", async () => {
+Deno.test("Rehearsals tries to run a statement inline first, with its view and signal", async () => {
   const { pool, jobs, run } = open();
-  const [fields, places] = [result(), [] as unknown[]];
-  pool.inline = (database, _query, index) => (places.push([database, index]), fields);
-  strictEqual(await run("SELECT 1"), fields);
-  strictEqual(jobs.length, 0);
-  await run("SELECT 1", { signal: AbortSignal.abort() });
-  deepStrictEqual([places, jobs.length], [[["database", 5]], 1]);
+  const [fields, places, { signal }] = [result(), [] as unknown[], new AbortController()];
+  pool.inline = (view, _query, signal) => (places.push([view, signal]), fields);
+  strictEqual(await run("SELECT 1", { signal }), fields);
+  deepStrictEqual([places, jobs.length], [[[{ database: "database", index: 5 }, signal]], 0]);
 });
 
 Deno.test("Rehearsals keeps undone writes in the journal, but not as the base of later statements", async () => {

@@ -278,13 +278,12 @@ export class DeferredTransaction implements Transaction, Participant {
       if (outcome instanceof NodeError) throw explainingMissingData(outcome, view, this.#name);
       return withoutFootprint(outcome);
     };
-    const mayRunInline = isDescribed !== true && signal?.aborted !== true;
-    const fields = mayRunInline ? pool.readInline(view.database, query, view.index) : undefined;
-    if (fields !== undefined) return record(fields);
-    deadlineMs ??= clock.nowMs() + timeoutMs;
-    return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId: this.#options.tokenId, signal })).then(
-      record,
-    );
+    return andThen(isDescribed === true ? undefined : pool.readInTurn(view, query, signal), (fields) => {
+      if (fields !== undefined) return record(fields);
+      deadlineMs ??= clock.nowMs() + timeoutMs;
+      const { tokenId } = this.#options;
+      return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal })).then(record);
+    });
   }
 
   async #pin(deadlineMs: Milliseconds, options: TransactionRunOptions): Promise<PointInTime> {

@@ -26,7 +26,7 @@ Deno.test("DeferredTransaction does not report another write's unknown outcome a
     copied: () => Promise.resolve(),
     openView: () => view,
   } as unknown as ReadPath;
-  const pool = { readInline: () => undefined, read: () => Promise.resolve(rows("1")) } as unknown as SqlPool;
+  const pool = { readInTurn: () => undefined, read: () => Promise.resolve(rows("1")) } as unknown as SqlPool;
   const writes = {
     beginTransaction: () => Promise.resolve(writer),
     gate: { admitted: new Set() },

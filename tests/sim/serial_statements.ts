@@ -223,6 +223,14 @@ export const INTERACTIVE: readonly Template[] = [
   () => COUNTERS,
 ];
 
+/** Statements without triggers, which can run on the main thread. */
+export const INLINE: readonly Template[] = [
+  ({ key }) => plain("SELECT balance, upper(stamp) FROM accounts WHERE id = ?", key()),
+  ({ key }) => plain("UPDATE accounts SET stamp = ifnull(stamp, 0) + 1 WHERE id = ? RETURNING stamp", key()),
+  ({ key, value }) => insert("INSERT", "notes", "account", [[key(), value()]]),
+  ({ key }) => plain("SELECT count(*) FROM notes WHERE account = ?", key()),
+];
+
 /** Statements that make a concurrent transaction take the write lock. */
 export const LOCKING: readonly Template[] = [
   stamp("random() % 1000"),

@@ -6,7 +6,6 @@ Deno.test("simulate(): concurrent transactions equal a serial run", async () => 
   const serial = {
     setting: "on",
     clients: 8,
-    waitsEvery: 3,
     accounts: 20,
     hasAutoincrementTags: true,
     hasFees: false,

@@ -8,6 +8,7 @@ import type { History } from "./history.ts";
 import { SERIAL_DATABASE, SerialClient, type SerialSite } from "./serial_client.ts";
 import {
   churn,
+  INLINE,
   type Inputs,
   INTERACTIVE,
   LOCKING,
@@ -59,7 +60,9 @@ export class SerialWorkload {
     this.#inputs = { random, key, value: () => history.nextValue() };
     this.#schema = schemaOf(this.#plan);
     const share = random.pick([0.2, 0.5, 1]);
-    this.#templates = [random.pick(MARKING), ...INTERACTIVE.filter(() => random.chance(share))];
+    this.#templates = this.#plan.isInline === true
+      ? INLINE
+      : [random.pick(MARKING), ...INTERACTIVE.filter(() => random.chance(share))];
   }
 
   get isRunning(): boolean {

@@ -180,8 +180,8 @@ export interface FleetPlan {
 }
 
 export interface SerialPlan {
-  /** One in this many statements of transactions waits for a later turn of the event loop. By default, none does. */
-  readonly waitsEvery?: number;
+  /** Whether most statements can run on the main thread. Every other one must then wait for a later turn. */
+  readonly isInline?: boolean;
   /** The value of `PRAGMA concurrent_transactions`. With "switching", it changes during the run. */
   readonly setting: "on" | "off" | "switching";
   readonly clients: number;
@@ -283,7 +283,7 @@ function drawSerial(random: SeededRandom, clients: number): SerialPlan {
     pauseMsMax: random.pick([10, 20, 60]),
     lockChance: random.pick([0, 0.02, 0.1]),
     killChance: random.pick([0, 0.005, 0.02]),
-    waitsEvery: 4,
+    isInline: random.chance(0.15),
   };
 }
 

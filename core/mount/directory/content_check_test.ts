@@ -6,7 +6,7 @@ import {
   FILES_RECORD,
   withMachines,
 } from "../../../tests/support/directory_machine.ts";
-import type { GuardedFiles } from "../../../tests/support/guarded_files.ts";
+import { type GuardedFiles, isRandomExcluded } from "../../../tests/support/guarded_files.ts";
 import { CHUNK_BYTES } from "./stored_format.ts";
 
 const MANIFEST = ".walraft/manifest-1.json";
@@ -185,6 +185,7 @@ Deno.test("a copy of a newly named database is removed, or set aside if the clus
       if (event === "rollback") await client.database("files").rollback({ to: "earlier" });
       await run(a, () => Promise.resolve());
       if (event === "chown") await chown(b, 7);
+      if (event === "nothing") await b.unmounted.put("db-shm", "index");
       if (event === "edit") await b.unmounted.put("db", "new");
       if (event === "power loss") await b.unmounted.put(".walraft/in-use.earlier", "");
       a.record = b.record = { ...FILES_RECORD, named: [{ path: "db", database: "named" }] };
@@ -285,3 +286,60 @@ for (const hasLists of [true, false]) {
       await b.prepare();
     }));
 }
+
+Deno.test("a repair first makes its copy durable, and changes no file that has another name or type", () =>
+  withMachines(async (a, b) => {
+    const files = await a.mount();
+    for (const path of ["linked", "replaced"]) await files.put(path, LARGE);
+    await files.link("linked", "linked.log");
+    await a.stop();
+    const unsent = await crashWithUnsentBytes(a);
+    for (const path of ["linked", "replaced"]) await disguise(a.unmounted, path, 77);
+    await run(b, (files) => files.remove("replaced").then(() => files.symlink("replaced", "large")));
+    await a.disk.syncAll();
+    a.beforeQuery = (sql) =>
+      sql.includes(" data AS data") && a.kept.large && Promise.reject(new Error("power"));
+    await rejects(a.mount(), /power/);
+    a.disk.losePower(a.random);
+    ok(a.kept.large === unsent);
+    a.beforeQuery = () => {};
+    await a.mount();
+    deepStrictEqual(
+      [a.kept.linked, a.kept.replaced, a.disk.text("linked.log")].map((text) => parseInt(text!)),
+      [77, 77, 77],
+    );
+    deepStrictEqual(
+      a.disk.describe(isRandomExcluded).filter((line) => !line.includes(".log")),
+      b.disk.describe(),
+    );
+  }));
+
+Deno.test("a file that is emptied while its batch is in flight keeps no hashes of its former content", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    await files.put("file", "old");
+    await Promise.all([files.guard.sync(), files.truncate("file", 0)]);
+    await a.stop();
+    await chown(a, 0);
+    await a.mount();
+    deepStrictEqual([a.kept, a.log], [{}, ""]);
+  }));
+
+Deno.test("a copy of the directory that separates hard links gets them back", () =>
+  withMachines(async (a, b) => {
+    await run(a, (files) => files.put("one", "text").then(() => files.link("one", "two")));
+    const { modifiedNs } = a.disk.status("two")!;
+    await a.unmounted.remove("two");
+    await a.unmounted.put("two", "text");
+    await a.unmounted.change("two", { modifiedNs });
+    for (const machine of [a, b]) await run(machine, () => Promise.resolve());
+    deepStrictEqual([a.disk.describe(), a.kept], [b.disk.describe(), {}]);
+  }));
+
+Deno.test("a database conflicts with a WAL that another machine has removed", () =>
+  withMachines(async (a, b) => {
+    await run(a, (files) => files.put("db", "old").then(() => files.put("db-wal", "old")));
+    await run(b, (files) => files.remove("db-wal"));
+    await a.unmounted.put("db", "local");
+    await rejects(a.upload(), /also changed db-wal,/);
+  }));

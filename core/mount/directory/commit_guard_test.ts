@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { withMachines } from "../../../tests/support/directory_machine.ts";
 import type { GuardedFiles } from "../../../tests/support/guarded_files.ts";
@@ -115,6 +115,19 @@ Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows
     ok(await syncsDirectory(() => files.write("dir/db", 0, Uint8Array.of(1))));
     ok(await syncsDirectory(() => files.guard.noteLocks(files.file("dir/db"), true)));
 
+    for (const [path, thread] of [["dir/db-journal", 0], ["dir/db", 1]] as const) {
+      ok(
+        await waits(files, () => Promise.all([sync(files, path, thread, true), sync(files, "dir", thread)])),
+        path,
+      );
+    }
+    await files.put("dir/closed-journal", "");
+    ok(await waits(files, () => files.remove("dir/closed-journal").then(() => sync(files, "dir"))));
+    await files.put("tmp", "");
+    deepStrictEqual(await syncs("tmp"), [true]);
+    files.guard.noteLocks(files.file("tmp"), true);
+    deepStrictEqual(await syncs("tmp"), [false]);
+
     // The journal is encrypted, or has no header yet, or is in memory.
     await files.put("dir/db-journal", "encrypted");
     deepStrictEqual(await syncs("dir/db", "dir/db-journal"), [true, true]);
@@ -124,4 +137,57 @@ Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows
     deepStrictEqual(await syncs("dir/db", "dir/db-wal"), [false, false]);
     files.guard.noteLocks(files.file("dir/db"), false);
     deepStrictEqual(await syncs("dir/db", "dir/db-wal"), [true, true]);
+  }));
+
+const WAL_DATABASE = sampleWal().wal.slice(32 + 24, 32 + FRAME_BYTES);
+const BYTE = Uint8Array.of(1);
+
+Deno.test("closing a journal and releasing a write lock wait only if SQLite has a commit to send", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    for (const path of ["db", "db-journal", "copy-journal", "tmp"]) await files.put(path, JOURNAL);
+    await files.put("wal", WAL_DATABASE);
+    const { guard } = files;
+    guard.noteLocks(files.file("db"), true);
+    for (const path of ["db-journal", "db", "copy-journal", "tmp"]) {
+      strictEqual(await waits(files, () => guard.close(files.file(path))), path === "db-journal", path);
+    }
+    ok(!await waits(files, () => guard.endExclusiveLock(files.file("db"))));
+    for (const path of ["db", "wal", "tmp"]) {
+      const commit = () => files.write(path, 200, BYTE).then(() => guard.endExclusiveLock(files.file(path)));
+      strictEqual(await waits(files, commit), path === "db", path);
+    }
+  }));
+
+Deno.test("at a quota, only SQLite's reads, rollbacks and checkpoints may still write", () =>
+  withMachines(async (a, _, { client }) => {
+    const files = await a.mount();
+    for (const path of ["db", "db-journal", "closed", "lone-shm", "wal-other"]) {
+      await files.put(path, JOURNAL);
+    }
+    await files.put("wal", WAL_DATABASE);
+    for (const path of ["db", "wal"]) files.guard.noteLocks(files.file(path), true);
+    await files.guard.sync();
+    await client.setQuota("files", { sizeBytes: 100_000 });
+    await files.put("large", "x".repeat(200_000));
+    const FULL = { reason: "no space" };
+    await rejects(async () => await files.guard.sync(), FULL);
+
+    // The commit fails, and only the rollback may remove the journal.
+    await rejects(files.remove("db-journal"), FULL);
+    ok(a.disk.status("db-journal"));
+    await files.write("db", 0, BYTE);
+    for (const path of ["wal-wal", "wal-shm"]) await files.create(path);
+    for (const path of ["wal", "wal-shm"]) await files.write(path, 5_000, BYTE);
+    for (
+      const change of [
+        () => files.write("db", 5_000, BYTE),
+        () => files.write("wal-shm", 2 ** 24, BYTE),
+        ...["db-journal", "closed", "lone-shm", "wal-wal"].map((path) => () => files.write(path, 100, BYTE)),
+        ...["closed-wal", "wal-journal"].map((path) => () => files.create(path)),
+        () => files.makeDirectories("db-wal"),
+      ]
+    ) await rejects(change, FULL, `${change}`);
+    await rejects(files.remove("db-journal"), FULL);
+    strictEqual(a.disk.status("db-journal"), undefined);
   }));

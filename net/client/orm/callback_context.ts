@@ -3,32 +3,41 @@
 interface Storage {
   getStore(): readonly object[] | undefined;
   run<T>(store: readonly object[], work: () => T): T;
-  disable?(): void;
+  disable(): void;
 }
 
 interface Process {
-  getBuiltinModule?(name: "node:async_hooks"): { AsyncLocalStorage: new () => Storage } | undefined;
+  getBuiltinModule(name: "node:async_hooks"): { AsyncLocalStorage: new () => Storage };
 }
 
-const runtime = globalThis as { readonly process?: Process };
-const hooks = runtime.process?.getBuiltinModule?.("node:async_hooks");
-const storage = hooks && new hooks.AsyncLocalStorage();
-const running = new Set<object>();
+/** Null if the runtime has none. */
+let storage: Storage | null | undefined;
+/** The owners that have not been released. */
+const owners = new Set<object>();
 
-/** Runs a callback on behalf of `owner`. */
-export async function runAs<T>(owner: object, work: () => Promise<T>): Promise<T> {
-  if (storage === undefined) return await work();
-  running.add(owner);
-  try {
-    return await storage.run([...storage.getStore() ?? [], owner].filter((each) => running.has(each)), work);
-  } finally {
-    running.delete(owner);
-    // In Node.js, an enabled storage slows down every promise. In workerd, this method throws.
-    if (running.size === 0 && !("WebSocketPair" in globalThis)) storage.disable?.();
-  }
+/** Runs a callback on behalf of `owner`, which the caller must release later. */
+export function runAs<T>(owner: object, work: () => T): T {
+  if (storage === undefined) storage = newStorage();
+  if (storage === null) return work();
+  owners.add(owner);
+  return storage.run([...storage.getStore() ?? [], owner].filter((each) => owners.has(each)), work);
+}
+
+export function release(owner: object): void {
+  // In Node.js, an enabled storage slows down every promise. workerd cannot disable one.
+  if (owners.delete(owner) && owners.size === 0 && !("WebSocketPair" in globalThis)) storage?.disable();
 }
 
 /** Whether the callback of `owner` started the running code. Undefined if the runtime cannot tell. */
 export function isStartedBy(owner: object): boolean | undefined {
-  return storage && storage.getStore()?.includes(owner) === true;
+  return storage ? storage.getStore()?.includes(owner) === true : undefined;
+}
+
+function newStorage(): Storage | null {
+  try {
+    const { process } = globalThis as unknown as { readonly process: Process };
+    return new (process.getBuiltinModule("node:async_hooks").AsyncLocalStorage)();
+  } catch {
+    return null;
+  }
 }

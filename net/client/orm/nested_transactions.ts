@@ -6,7 +6,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import { type Timing, Transaction } from "../transactions/transaction.ts";
 import { isCertainlyRead } from "../values/call_arguments.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
-import { isStartedBy, runAs } from "./callback_context.ts";
+import { isStartedBy, release, runAs } from "./callback_context.ts";
 import type { Target } from "./missing_database.ts";
 
 /**
@@ -45,6 +45,9 @@ export class NestedTransactions {
   readonly #tx: Transaction;
   readonly #timing: Timing;
   readonly #runLogged: RunLogged;
+  /** Their callbacks may have started work that is still running. */
+  readonly #undone: Level[] = [];
+  #hasEnded = false;
   #inFlight = 0;
   #lastResultMs = -Infinity;
   /** Set if a level could not be undone, so that the transaction must not commit. */
@@ -58,16 +61,20 @@ export class NestedTransactions {
 
   /** Runs the outermost callback. The caller commits if this resolves. */
   async run<T>(work: (level: Level) => Promise<T>): Promise<T> {
-    const value = await work(this.#root);
-    await this.#finish(this.#root);
-    return value;
+    try {
+      const value = await work(this.#root);
+      await this.#finish(this.#root);
+      return value;
+    } finally {
+      this.#hasEnded = true;
+      this.#undone.forEach(release);
+    }
   }
 
   /** Returns the target for the statements of a level's handle. */
   targetOf(handle: Level): Target {
     const tx = this.#tx;
     const send = async <T>(isRead: boolean, call: () => Promise<T>): Promise<T> => {
-      this.#requireUsable(handle);
       return await this.#send(this.#levelOf(handle, true), isRead, call);
     };
     return {
@@ -82,7 +89,6 @@ export class NestedTransactions {
 
   /** Runs a nested transaction once its earlier siblings have ended. */
   async nest<T>(handle: Level, work: (level: Level) => Promise<T>): Promise<T> {
-    this.#requireUsable(handle);
     const parent = this.#levelOf(handle, false);
     const earlier = parent.children;
     let endTurn = (): void => {};
@@ -102,6 +108,7 @@ export class NestedTransactions {
     const level = parent.child = new Level(parent);
     try {
       await this.#control(parent, "savepoint");
+      if (level.delayed.length > 0) await this.#moveBehindDelayed(level, parent);
       level.isOpen = true;
       try {
         const value = await runAs(level, () => work(level));
@@ -115,7 +122,18 @@ export class NestedTransactions {
     } finally {
       parent.child = undefined;
       sendDelayed(level);
+      if (level.isUndone && !this.#hasEnded) this.#undone.push(level);
+      else release(level);
     }
+  }
+
+  /** A callback must see the writes that its parent sent before it began. */
+  async #moveBehindDelayed(level: Level, parent: Level): Promise<void> {
+    await this.#control(parent, "release savepoint");
+    parent.child = undefined;
+    sendDelayed(level);
+    parent.child = level;
+    await this.#control(parent, "savepoint");
   }
 
   /** Waits for a level's nested transactions, so that none is kept in part. */
@@ -152,6 +170,8 @@ export class NestedTransactions {
    * @param isInnermost whether to assume that it does, if the runtime cannot tell
    */
   #levelOf(handle: Level, isInnermost: boolean): Level {
+    // A handle outlives its level for other code, such as the user of a prepared query.
+    if (handle.path.some((level) => level.isUndone && isStartedBy(level) !== false)) throw undoneError();
     let found = this.#root;
     for (let level = found.child; level?.isOpen; level = level.child) {
       if (handle.path.includes(level) || (isStartedBy(level) ?? isInnermost)) found = level;
@@ -184,10 +204,7 @@ export class NestedTransactions {
 
   #requireUsable(level: Level): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (!level.path.some(({ isUndone }) => isUndone)) return;
-    throw invalidArgument(
-      "Cannot use the nested transaction: it was rolled back; await every call before its function returns",
-    );
+    if (level.path.some(({ isUndone }) => isUndone)) throw undoneError();
   }
 
   #waitFor(children: Promise<void>): Promise<void> {
@@ -217,7 +234,14 @@ export class NestedTransactions {
 
 function sendDelayed(level: Level): void {
   level.stopWatching?.();
+  level.stopWatching = undefined;
   for (const send of level.delayed.splice(0)) send();
+}
+
+function undoneError(): WalraftError {
+  return invalidArgument(
+    "Cannot use the nested transaction: it was rolled back; await every call before its function returns",
+  );
 }
 
 function turnError(): WalraftError {

@@ -67,6 +67,28 @@ test(
     }),
 );
 
+test(
+  "see the writes that their parent started together with them",
+  [1, 2],
+  (orm) =>
+    orm.transaction(async (tx) => {
+      const count = tx.transaction(async (inner) => await inner.$count(t));
+      assert.deepEqual(await Promise.all([count, add(tx, 1)]), [1, undefined]);
+      assert.deepEqual(await statuses([addNested(tx, 9, 9), add(tx, 2)]), ["rejected", "fulfilled"]);
+    }),
+);
+
+test(
+  "leave their handle usable for other code after a rollback",
+  [1],
+  (orm) =>
+    orm.transaction(async (tx) => {
+      let handle = tx;
+      await assert.rejects(tx.transaction((inner) => add(handle = inner, 9, 9)));
+      await add(handle, 1);
+    }),
+);
+
 test("finish before their parent does", [1, 2, 3, 4], (orm) =>
   orm.transaction(async (tx) => {
     await tx.transaction((inner) =>

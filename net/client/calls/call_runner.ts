@@ -416,7 +416,7 @@ export class CallRunner {
     const { call, cluster, signal } = progress;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     if (signal.aborted) throw cancelled(progress);
-    if (isOutOfFiles(error)) this.#queues?.onOutOfFiles();
+    if (isOutOfFiles(error)) this.#queues?.onOutOfFiles(this.runtime.nowMs());
     const namedNewLeader = this.#learnFrom(cluster, url, error);
     const isUnusable = isUnusableIn(cluster, url, error);
     if (isUnusable) progress.unusable = new Map(progress.unusable).set(url, error);

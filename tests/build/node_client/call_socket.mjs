@@ -180,7 +180,7 @@ test("a transaction can mix both paths, and a burst beyond the socket's limit is
   });
   deepStrictEqual(paths(), ["socket", "size"]);
   await times(1_050, async (at) => equal((await db.first("SELECT ? AS n", [at])).n, at));
-  deepStrictEqual(paths().sort(), ["busy", "socket"]);
+  deepStrictEqual(paths().sort(), ["socket"]);
 });
 
 test("beyond the budget for stacks, an error still names its line, and the caller keeps its context", async () => {

@@ -18,6 +18,8 @@ const REVIEW = { share: 1 / 60, msMin: 10, msMax: 500 } as const;
 const TIME_USED = { growsAbove: 0.8, shrinksBelow: 0.2 } as const;
 /** A longer queue is limited by throughput, which more connections would only lower. */
 const WAITING_PER_FREE_CONNECTION = 3;
+/** The application itself may have used the file descriptors, and only briefly. */
+const SHORTAGE_MS = 60_000;
 /** More than the clusters of a large fleet. Beyond this, the oldest queue is no longer shared. */
 const QUEUES_MAX = 1_024;
 
@@ -32,28 +34,33 @@ export interface Place {
 /** The queues that share one supply of connections. */
 export class CallQueues {
   readonly #queues = new Map<string, CallQueue>();
-  /** Lowered when the process has run out of file descriptors. */
-  #connectionsMax = Infinity;
+  /** A lower limit, because the process ran out of file descriptors. */
+  #shortage = { connectionsMax: 0, untilMs: -Infinity };
 
   /** @param url identifies the cluster */
   of(url: string, timers: Timers): CallQueue {
     const known = this.#queues.get(url);
     if (known !== undefined) return known;
-    const queue = new CallQueue(
-      timers,
-      () => Math.min(this.#connectionsMax, connectionsMax()) - this.#connections,
-    );
+    const queue = new CallQueue(timers, () => this.#connectionsMax(timers.nowMs()) - this.#connections);
     const [oldest] = this.#queues.set(url, queue).keys();
     if (this.#queues.size > QUEUES_MAX) this.#queues.delete(oldest!);
     return queue;
+  }
+
+  #connectionsMax(nowMs: number): number {
+    return nowMs < this.#shortage.untilMs ? this.#shortage.connectionsMax : connectionsMax();
   }
 
   get #connections(): number {
     return [...this.#queues.values()].reduce((sum, queue) => sum + queue.connections, 0);
   }
 
-  onOutOfFiles(): void {
-    this.#connectionsMax = Math.floor(SHARE_OF_FILES * this.#connections);
+  onOutOfFiles(nowMs: number): void {
+    const connections = Math.min(this.#connections, connectionsMax());
+    this.#shortage = {
+      connectionsMax: Math.floor(SHARE_OF_FILES * connections),
+      untilMs: nowMs + SHORTAGE_MS,
+    };
   }
 }
 

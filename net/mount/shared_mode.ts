@@ -1,6 +1,7 @@
 /** Keeps a named database's mode the same on every machine that owns it. */
 import { NodeError } from "../../core/base/errors.ts";
 import { messageOf } from "../../core/base/thrown.ts";
+import { isTransient } from "../../core/mount/lease.ts";
 import { type RemoteDatabase, retrying } from "../../core/mount/remote_database.ts";
 import type { FileAccess } from "../../core/service/mounts.ts";
 import { notedMode, noteMode } from "./placeholder.ts";
@@ -27,8 +28,9 @@ export class SharedMode {
 
   /** Takes the cluster's mode, unless this machine's has changed since it last had the cluster's. */
   async adopt(): Promise<void> {
+    // Only a slow cluster is a reason to delay the application.
     const stored = await this.#call(undefined).catch((error) =>
-      isFromOlderNode(error) ? undefined : Promise.reject(error)
+      isTransient(error) ? Promise.reject(error) : this.#warn(error)
     );
     if (stored === undefined) return;
     this.#stored = stored;
@@ -41,10 +43,12 @@ export class SharedMode {
 
   /** Sends this machine's mode to the cluster. It never rejects, because the next start here sends it again. */
   store(): Promise<void> {
-    return this.#storing = this.#storing.then(() => this.#send()).catch((error) => {
-      if (isFromOlderNode(error)) return;
-      this.#report(`Warning: a successor may not get the mode of ${this.#path}: ${messageOf(error)}`);
-    });
+    return this.#storing = this.#storing.then(() => this.#send()).catch((error) => this.#warn(error));
+  }
+
+  #warn(error: unknown): undefined {
+    if (isFromOlderNode(error)) return;
+    this.#report(`Warning: ${this.#path} may have another mode on other machines: ${messageOf(error)}`);
   }
 
   async #send(): Promise<void> {

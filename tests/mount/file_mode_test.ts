@@ -23,7 +23,7 @@ async function onMount(
   });
   const seen = await script(mount.directory, `${text}; ${LOOK}`);
   strictEqual(await mount.stop(), 0);
-  doesNotMatch(mount.log, /may not get the mode/);
+  doesNotMatch(mount.log, /another mode/);
   return seen;
 }
 
@@ -71,7 +71,7 @@ Deno.test("mount: a named database's mode", { ignore }, async (t) => {
       await backUp("alone", "alone-a");
       strictEqual(
         await inDirectory("alone-a", `ls; stat -c %u:%g app.db; ${LOOK}`),
-        `app.db\n${owner}\n640 wal`,
+        `app.db\n${owner}\n664 wal`,
       );
       await inDirectory("alone-b", "rm -r app.db");
       await backUp("alone", "alone-b");

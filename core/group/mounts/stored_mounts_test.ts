@@ -1,6 +1,6 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { formatActivity } from "../../../net/cli/admin/activity.ts";
-import { formatMounts, readMounts } from "../../../net/cli/admin/mount_status.ts";
+import { formatMounts, readMounts, toMountJson } from "../../../net/cli/admin/mount_status.ts";
 import { describeLag, describeUnnamed, readStoredMounts } from "../../../net/client/cluster/mount_report.ts";
 import { grantedNode } from "../../../net/server/access/granted_node.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
@@ -83,5 +83,7 @@ Deno.test("only the owner stores a file's mode, and a token sees no other databa
 
 Deno.test("a standby without --files is current, and a long list of databases is shortened", () => {
   equal(describeLag({ databases: ["main"], named: [] }, {}), "current");
+  const standbys = [{ name: "b", position: 1 }];
+  match(JSON.stringify(toMountJson({ databases: [], named: [], position: 2, standbys })), /"current":false/);
   equal(describeUnnamed([..."abcdefghijkl"]), "a, b, c, d, e, f, g, h, i, j and 2 more");
 });

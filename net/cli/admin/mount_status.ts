@@ -37,6 +37,12 @@ export async function readMounts(
   return mounts;
 }
 
+export function toMountJson(mount: Mount): object {
+  const { owner, unnamed, standbys = [] } = mount;
+  const withState = standbys.map((each) => ({ ...each, current: describeLag(mount, each) === "current" }));
+  return { ...mount, owner, unnamed, standbys: withState };
+}
+
 export function formatMounts(mounts: readonly Mount[]): string {
   return mounts.flatMap(linesOf).map((line) => `${visible(line)}\n`).join("");
 }

@@ -17,7 +17,7 @@ import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 import { type DiskStatus, formatDisks, readDisks } from "./disk_status.ts";
-import { formatMounts, readMounts } from "./mount_status.ts";
+import { formatMounts, readMounts, toMountJson } from "./mount_status.ts";
 
 /** The maximum number of databases listed. More would push the member table out of the terminal's scrollback. */
 const SHOWN_MAX = 1_000;
@@ -131,7 +131,7 @@ function statusJson(
     databases: isListed ? databases.slice(0, SHOWN_MAX) : null,
     databasesError: isListed ? null : databases,
     truncated: isListed && databases.length > SHOWN_MAX,
-    ...mounts.length > 0 && { mounts },
+    ...mounts.length > 0 && { mounts: mounts.map(toMountJson) },
     ...traffic &&
       {
         disks: traffic.members.map(({ id, freeBytes, disk }) => ({ id, freeBytes, ...disk })),

@@ -1,7 +1,7 @@
 /** Recognizes a backup that takes the place of a mounted database. */
 import { basename, dirname } from "node:path";
 import { placeholderRecordName } from "../../../core/base/names/placeholder_record.ts";
-import { readStoredMount } from "../../client/cluster/mount_report.ts";
+import { readStoredMount, type StoredMount } from "../../client/cluster/mount_report.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import type { StateOptions } from "./file_options.ts";
 import { statOf } from "./file_stream.ts";
@@ -19,13 +19,20 @@ export async function findLocalPlace(
   context: ClientContext,
 ): Promise<LocalPlace | undefined> {
   const found = await Deno.lstat(path).catch(() => undefined);
-  if (found?.isDirectory) return await placeholderAt(name, path);
-  if (found !== undefined || level === "stale") return undefined;
+  const placeholder = found?.isDirectory ? await placeholderAt(name, path) : undefined;
+  if (found !== undefined && placeholder === undefined) return undefined;
+  const last = level === "stale" ? undefined : await lastFileOf(name, context);
+  // A standby's placeholder gets the mode only at a takeover.
+  if (placeholder !== undefined) return { ...placeholder, mode: last?.mode ?? placeholder.mode };
+  const directory = await Deno.realPath(dirname(path)).catch(() => undefined);
+  return last?.path === `${directory}/${basename(path)}` ? last : undefined;
+}
+
+async function lastFileOf(name: string, context: ClientContext): Promise<StoredMount["file"]> {
   try {
     const { client } = await inClusterOf(name, context);
     const signal = AbortSignal.any([context.signal, AbortSignal.timeout(LOOKUP_MS_MAX)]);
-    const { file } = await readStoredMount(client, name, signal) ?? {};
-    return file?.path === `${await Deno.realPath(dirname(path))}/${basename(path)}` ? file : undefined;
+    return (await readStoredMount(client, name, signal))?.file;
   } catch {
     // The backup reports any problem that also affects it.
     return undefined;

@@ -1,5 +1,6 @@
 import type { SqlParameter } from "../../client/mod.ts";
 import { type Affinity, affinityOf, quoteName, type Table } from "./table_schema.ts";
+import { FILE_NAME_COLUMNS } from "../grid/cell.ts";
 import { fromHex } from "./cut_columns.ts";
 
 /** Maps each operator's name in the URL to its label. */
@@ -45,12 +46,19 @@ export function takesText(operator: FilterOperator): boolean {
 export function filterConditions(table: Table, filters: readonly RowFilter[]): Condition[] {
   return filters.flatMap((filter) => {
     const column = table.columns.find(({ name }) => name === filter.column);
-    return column === undefined ? [] : [toCondition(filter, affinityOf(column.type, table.isStrict))];
+    if (column === undefined) return [];
+    const name = quoteName(column.name);
+    // A mount's file names are shown as text, so they are compared as text.
+    const isFileName = table.name === "files" && column.type === "BLOB" &&
+      FILE_NAME_COLUMNS.includes(column.name) &&
+      !/^x'/i.test(filter.text);
+    if (isFileName) return [toCondition(`CAST(${name} AS TEXT)`, filter, "text")];
+    return [toCondition(name, filter, affinityOf(column.type, table.isStrict))];
   });
 }
 
-function toCondition({ column, operator, text }: RowFilter, affinity: Affinity): Condition {
-  const name = quoteName(column);
+/** @param name the SQL for the column's value */
+function toCondition(name: string, { operator, text }: RowFilter, affinity: Affinity): Condition {
   const values = toOperands(text, affinity);
   const marks = values.map(() => "?").join(", ");
   switch (operator) {

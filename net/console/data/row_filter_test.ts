@@ -68,3 +68,16 @@ Deno.test("parseNumber() keeps large integers exact", () => {
   equal(parseNumber("0x10"), undefined);
   equal(parseNumber(""), undefined);
 });
+
+Deno.test("filterConditions() compares a mount's file names as text", () => {
+  db.exec("CREATE TABLE files (path BLOB); INSERT INTO files VALUES (CAST('a/é' AS BLOB)), (x'ff')");
+  const files: Table = {
+    ...table,
+    name: "files",
+    columns: [{ ...table.columns[0]!, name: "path", type: "BLOB" }],
+  };
+  for (const [operator, text] of [["equals", "a/é"], ["contains", "/é"], ["equals", "x'ff'"]] as const) {
+    const { sql, params } = filterConditions(files, [{ column: "path", operator, text }])[0]!;
+    equal(db.prepare(`SELECT 1 FROM files WHERE ${sql}`).all(...params as SQLInputValue[]).length, 1, text);
+  }
+});

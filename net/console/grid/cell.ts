@@ -29,6 +29,9 @@ export interface InputWarning {
   readonly canOverride: boolean;
 }
 
+/** The blob columns in which a mount stores file names. */
+export const FILE_NAME_COLUMNS: readonly string[] = ["path", "target"];
+
 /** The maximum number of characters rendered in a cell. More would not fit and would slow the page down. */
 const SHOWN_MAX = 200;
 const BLOB_BYTES_SHOWN = 8;

@@ -1,8 +1,6 @@
 /** A mount stores file names as blobs, because they need not be valid UTF-8. */
-import { type Cell, CutValue } from "../grid/cell.ts";
+import { type Cell, CutValue, FILE_NAME_COLUMNS } from "../grid/cell.ts";
 import { useMount } from "./use_mount.ts";
-
-const NAME_COLUMNS: readonly string[] = ["path", "target"];
 
 /** Returns undefined unless the selected database comes from a mount. */
 export function useFileNames(): typeof toFileName | undefined {
@@ -11,7 +9,7 @@ export function useFileNames(): typeof toFileName | undefined {
 
 /** Converts a file name to text, and leaves other cells as they are. */
 function toFileName(cell: Cell, column = ""): Cell {
-  if (!NAME_COLUMNS.includes(column)) return cell;
+  if (!FILE_NAME_COLUMNS.includes(column)) return cell;
   if (cell instanceof Uint8Array) return new TextDecoder().decode(cell);
   if (!(cell instanceof CutValue) || typeof cell.beginning === "string") return cell;
   // Streaming omits a character that the cut has split.

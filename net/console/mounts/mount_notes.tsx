@@ -31,8 +31,7 @@ export function PartWarning({ database, mount: { others }, isRollback }: PartWar
     <p role="alert" class="warning">
       This changes only part of a mount, which also has{" "}
       {others.join(", ")}. Unless all of its databases have the same point in time, rows can refer to missing
-      files.
-      {isRollback
+      files. {isRollback
         ? (
           <>
             To roll back the whole mount, run <code>{command}</code>.

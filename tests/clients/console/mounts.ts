@@ -1,6 +1,7 @@
 /** Browser tests for the console's view of a mount. */
 import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
 import { CHUNK_BITS, SCHEMA } from "../../../core/mount/directory/stored_format.ts";
+import { connect } from "../../../net/client/mod.ts";
 import { connectMounts } from "../../../net/mount/connection/mount_connection.ts";
 import { ProcessCluster } from "../../cluster/process_cluster.ts";
 import { CALL_MS, directoryRequest, mountDirectory } from "../../support/mounted_file.ts";
@@ -23,6 +24,8 @@ Deno.test({
     using stack = new DisposableStack();
     stack.defer(() => mounts.close());
     stack.defer(() => clearInterval(polling));
+    const { index } = await connect(url).describeDatabase("files");
+    const beforeFiles = `timeline/files/${new Date().toISOString()}/${index}`;
     await files.commit(`${SCHEMA.join(";")};
       INSERT INTO files (path, inode, size) VALUES (CAST('<b>é</b>.db' AS BLOB), 1, 512);
       INSERT INTO chunks (key, data) VALUES (1 << ${CHUNK_BITS}, CAST('SQLite format 3' || char(0) AS BLOB))`);
@@ -40,14 +43,14 @@ Deno.test({
     await show("access/files");
     await page.see("Download files.db");
     doesNotMatch(await page.text(), /Drop files/);
-    await show("timeline/files");
+    await show(beforeFiles);
     await page.see("Branch…");
-    doesNotMatch(await page.text(), /undo/i);
+    doesNotMatch(await page.text(), /undo later changes/);
 
     clearInterval(polling);
     await shop.release();
     await page.see("files is from a mount, together with shop, and is not mounted now.");
-    await page.click("Undo this change");
+    await page.click("Keep this, undo later changes");
     await page.see(/only part of a mount, which also has shop\.[^]*walraft rollback files --with shop/);
     await show("data/shop/t");
     await page.see("Read-only: only a mount can write");

@@ -157,6 +157,8 @@ class Mount implements AsyncDisposable {
       this.#context,
     );
     await files?.finish();
+    // Creating a database does not wait until the cluster has its mode.
+    for (const replica of replicas) await replica.onAccessChange?.();
     return code;
   }
 }

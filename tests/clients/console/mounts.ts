@@ -1,12 +1,53 @@
 /** Browser tests for the console's view of a mount. */
 import { deepEqual, doesNotMatch, equal } from "node:assert/strict";
 import { CHUNK_BITS, SCHEMA } from "../../../core/mount/directory/stored_format.ts";
+import type { Mounts } from "../../../core/service/mounts.ts";
 import { connect } from "../../../net/client/mod.ts";
 import { connectMounts } from "../../../net/mount/connection/mount_connection.ts";
 import { ProcessCluster } from "../../cluster/process_cluster.ts";
-import { CALL_MS, directoryRequest, mountDirectory } from "../../support/mounted_file.ts";
+import { directoryRequest, mountDirectory } from "../../support/mounted_file.ts";
 import { hasBrowser } from "../console_browser.ts";
 import { sharedBrowser } from "./fixtures.ts";
+
+/** Only a hang takes this long. */
+const WAIT_MS = 120_000;
+
+/** Acts as the owner web1 and the standby web2, whose calls outlast a busy machine's delays. */
+async function startMount(url: string) {
+  const real = connectMounts({ urls: [url] });
+  const mounts: Mounts = {
+    ...real,
+    acquireMount: (request) => real.acquireMount(request, WAIT_MS),
+    recordMount: (owner, record) => real.recordMount(owner, record, WAIT_MS),
+    fenceMount: (owner, database) => real.fenceMount(owner, database, WAIT_MS),
+    readMount: (request) => real.readMount(request, WAIT_MS),
+    commitMount: (part) => real.commitMount(part, WAIT_MS),
+  };
+  const { owner } = await mounts.acquireMount(directoryRequest("web1"), WAIT_MS);
+  const polls: Promise<unknown>[] = [];
+  const timer = setInterval(() => {
+    const standby = { ...directoryRequest("web2"), position: 2 };
+    polls.push(
+      Promise.allSettled([
+        real.renewMount(owner, WAIT_MS, { position: 2 }),
+        real.acquireMount(standby, WAIT_MS),
+      ]),
+    );
+  }, 500);
+  return {
+    mounts,
+    async stop() {
+      clearInterval(timer);
+      // A late poll would make the standby the owner.
+      await Promise.all(polls);
+      await real.releaseMount(owner, WAIT_MS);
+    },
+    [Symbol.dispose]() {
+      clearInterval(timer);
+      real.close();
+    },
+  };
+}
 
 Deno.test({
   name: "the console shows a mount as a whole, and offers no write that the mount's databases reject",
@@ -15,15 +56,8 @@ Deno.test({
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
     const { url } = cluster.nodes[0]!;
     const browser = await sharedBrowser();
-    const mounts = connectMounts({ urls: [url] });
-    const { shop, files } = await mountDirectory(mounts);
-    const polling = setInterval(() => {
-      mounts.renewMount(shop.owner, CALL_MS, { position: 2 }).catch(() => {});
-      mounts.acquireMount({ ...directoryRequest("web2"), position: 2 }, CALL_MS).catch(() => {});
-    }, 500);
-    using stack = new DisposableStack();
-    stack.defer(() => mounts.close());
-    stack.defer(() => clearInterval(polling));
+    using running = await startMount(url);
+    const { files } = await mountDirectory(running.mounts);
     const { index } = await connect(url).describeDatabase("files");
     const beforeFiles = `timeline/files/${new Date().toISOString()}/${index}`;
     await files.commit(`${SCHEMA.join(";")};
@@ -47,8 +81,7 @@ Deno.test({
     await page.see("Branch…");
     doesNotMatch(await page.text(), /undo later changes/);
 
-    clearInterval(polling);
-    await shop.release();
+    await running.stop();
     await page.see("files is from a mount, together with shop, and is not mounted now.");
     await page.click("Keep this, undo later changes");
     await page.see(/only part of a mount, which also has shop\.[^]*walraft rollback files --with shop/);

@@ -28,6 +28,8 @@ Deno.test("status lists each running or stopped mount once, through a follower",
     const status = async () =>
       formatMounts(await readMounts(client, await client.cluster(), undefined, { output, signal }));
     equal(await status(), "");
+    await (await MountedFile.open(node)).release();
+    match(await status(), /^main is stopped/);
     const [alone, { shop, files }] = [await MountedFile.open(node), await mountDirectory(node)];
     await files.commit([
       ...SCHEMA,

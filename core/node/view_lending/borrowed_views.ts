@@ -68,7 +68,7 @@ export class BorrowedViews {
     this.#options = options;
     this.#runner = new InlineRunner(options.clock);
     const { clock, endOfTurn, cacheKib, ask } = options;
-    this.#turn = new TurnBudget(endOfTurn, () => {});
+    this.#turn = new TurnBudget(clock, endOfTurn, () => {});
     this.#core = new ExecutorCore({
       ...options,
       ...this.#runner.coreOptions(clock, cacheKib),

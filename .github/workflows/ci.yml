@@ -106,9 +106,49 @@ jobs:
         if: ${{ !cancelled() }}
         run: .ci/smoke "dist/walraft-compiled-${{ matrix.target }}" 24011
 
-  release:
+  # The image is published as ghcr.io/OWNER/REPOSITORY:VERSION if the repository's variable PUBLISH_IMAGE is "true".
+  image:
     if: github.ref_type == 'tag'
     needs: [test, test-macos, smoke]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      packages: write
+    env:
+      PUBLISH: ${{ vars.PUBLISH_IMAGE == 'true' }}
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: dist
+          path: dist
+      - uses: docker/setup-qemu-action@v3
+      - name: Build the image for both architectures, and run its copy of the program
+        run: |
+          chmod +x dist/walraft-linux-*
+          dist/walraft-linux-x64 service --container > Containerfile
+          for pair in x64:amd64 arm64:arm64; do
+            architecture=${pair#*:}
+            mkdir "$architecture" && cp "dist/walraft-linux-${pair%:*}" "$architecture/walraft"
+            docker build --platform "linux/$architecture" --tag "walraft:$architecture" --file Containerfile "$architecture"
+            docker run --rm --user 0 --entrypoint sh "walraft:$architecture" \
+              -c 'walraft copy-program /copy && /copy/walraft --version'
+          done
+      - name: Publish the image
+        if: env.PUBLISH == 'true'
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          for architecture in amd64 arm64; do
+            docker tag "walraft:$architecture" "$image-$architecture"
+            docker push "$image-$architecture"
+          done
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: [test, test-macos, smoke, image]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

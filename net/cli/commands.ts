@@ -36,6 +36,7 @@ import { MODULES } from "./procedures/modules.ts";
 import { CREATE } from "./schema/create.ts";
 import { MIGRATE } from "./schema/migrate.ts";
 import { TYPES } from "./types/types.ts";
+import { COPY_PROGRAM } from "./deployment/copy_program.ts";
 import { SERVICE } from "./deployment/service.ts";
 import { INIT } from "./setup/init.ts";
 import { INSTALL } from "./setup/install.ts";
@@ -49,7 +50,7 @@ import { VERSION } from "./version.ts";
 export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: readonly Command[]])[] = [
   ["Running nodes:", [SERVE, DEV, CLUSTER, DEMO]],
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
-  ["Running SQLite applications:", [MOUNT, ...FILES]],
+  ["Running SQLite applications:", [MOUNT, ...FILES, COPY_PROGRAM]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
   ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],

@@ -8,6 +8,12 @@ export interface ReplicatedFile {
   readonly database: string;
 }
 
+/** Names or numbers. */
+export interface UserOption {
+  readonly user: string | number;
+  readonly group: string | number | undefined;
+}
+
 export interface MountOptions {
   readonly directory: string;
   /** The named databases. */
@@ -16,6 +22,7 @@ export interface MountOptions {
   readonly ordinaryFiles?: Pick<MountRecord, "database" | "excludes"> | undefined;
   /** If it is empty, the mount runs until it receives a signal. */
   readonly command: readonly string[];
+  readonly user?: UserOption | undefined;
   readonly imports: boolean;
   readonly allowsOthers: boolean;
   /** How long to try to reach the cluster at startup. */

@@ -2,6 +2,7 @@
 import type { NodeError } from "../../core/base/errors.ts";
 import { bufferCollector } from "../../core/host/process_memory.ts";
 import type { Lease } from "../../core/mount/lease.ts";
+import { CommandUser } from "./command_user.ts";
 import { MountedFiles, retireNamedCopies } from "./directory/mounted_files.ts";
 import type { Replica } from "./files/replicated_inode.ts";
 import { attach, detachStopped } from "./fuse/mount_point.ts";
@@ -27,7 +28,10 @@ const NO_FILES_WARNING = "Warning: without --files, the directory's other files 
 /** Runs a mount until it ends, and returns the exit code. */
 export async function runMount(options: MountOptions, context: MountContext): Promise<number> {
   catchUserSignal();
+  const user = options.user && new CommandUser(options.user);
+  await user?.check();
   const directory = claimDirectory(options.directory, { mayCreate: true });
+  user?.claimIfNew(directory);
   // A standby must learn now that it cannot mount, and not during a takeover.
   attach(directory.path, options.allowsOthers).close();
   detachStopped(directory.path);
@@ -36,7 +40,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
     let plan: MountPlan | undefined;
     return await retryStart(context, async (watched, onServe) => {
       plan = new MountPlan(plan?.directory ?? directory, options, watched);
-      await using mount = new Mount(plan, options, watched, onServe);
+      await using mount = new Mount(plan, options, user, watched, onServe);
       return await mount.run();
     });
   } finally {
@@ -47,6 +51,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
 class Mount implements AsyncDisposable {
   readonly #plan: MountPlan;
   readonly #options: MountOptions;
+  readonly #user: CommandUser | undefined;
   readonly #context: MountContext;
   readonly #onServe: () => void;
   readonly #unreplicated: UnreplicatedDatabases | undefined;
@@ -54,10 +59,17 @@ class Mount implements AsyncDisposable {
   /** The kind of wait that was last logged, including the owner that a standby waits for. */
   #loggedWait: string | undefined;
 
-  constructor(plan: MountPlan, options: MountOptions, context: MountContext, onServe: () => void) {
+  constructor(
+    plan: MountPlan,
+    options: MountOptions,
+    user: CommandUser | undefined,
+    context: MountContext,
+    onServe: () => void,
+  ) {
     this.#onServe = onServe;
     this.#plan = plan;
     this.#options = options;
+    this.#user = user;
     this.#context = context;
     if (options.ordinaryFiles === undefined) {
       this.#unreplicated = new UnreplicatedDatabases(context.report, bootTimeMs);
@@ -154,6 +166,7 @@ class Mount implements AsyncDisposable {
       { directory: plan.directory, replicas, guard, onWrite },
       lease,
       this.#options,
+      this.#user,
       this.#context,
     );
     await files?.finish();

@@ -1,5 +1,6 @@
 import type { Lease } from "../../core/mount/lease.ts";
 import { type AttachedFiles, Attachment } from "./attachment.ts";
+import type { CommandUser } from "./command_user.ts";
 import type { MountContext, MountOptions } from "./mount_options.ts";
 import { SupervisedCommand } from "./supervised_command.ts";
 import { onSignal } from "./system/signals.ts";
@@ -14,6 +15,7 @@ export async function serveMount(
   files: AttachedFiles,
   lease: Lease,
   options: MountOptions,
+  user: CommandUser | undefined,
   context: MountContext,
 ): Promise<number> {
   const { directory } = files;
@@ -31,7 +33,12 @@ export async function serveMount(
     () => new Error(`${directory.path} was unmounted, so the command was stopped; start the mount again`),
     (error: Error) => error,
   );
-  return await supervise(await SupervisedCommand.start(options.command, covered), failure, lease, context);
+  return await supervise(
+    await SupervisedCommand.start(options.command, covered, user),
+    failure,
+    lease,
+    context,
+  );
 }
 
 function describe({ files, ordinaryFiles }: MountOptions): string {

@@ -4,10 +4,12 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { messageOf } from "../../core/base/thrown.ts";
 import { callerEnvironment } from "./caller_environment.ts";
+import type { CommandUser } from "./command_user.ts";
 import { Descriptor } from "./system/descriptor.ts";
 import { cString, libc, Open, toRaw } from "./system/libc.ts";
 import { discardUserSignal, onSignal, type Signal } from "./system/signals.ts";
 import { spawnInSession } from "./system/spawn.ts";
+import { SHELL } from "./system/tools.ts";
 
 const PR_SET_CHILD_SUBREAPER = 36;
 const WNOHANG = 1;
@@ -19,7 +21,7 @@ const GROUP_SIGNALS = ["SIGINT", "SIGTERM", "SIGQUIT", "SIGWINCH"] as const;
 const PROCESS_SIGNALS = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 
 /** Reads a process group's ID, and kills the group when the input closes, as it does if the mount is killed. */
-const WATCHDOG = 'trap "" HUP INT TERM; read group || exit; read end; kill -s KILL -- "-$group" 2>/dev/null';
+const WATCHDOG = 'trap "" HUP INT TERM; read group || exit; read end; kill -KILL "-$group" 2>/dev/null';
 
 /** Throws unless the program exists, so that a standby does not find out during a takeover. It may be in the mount. */
 export async function requireProgram(program: string): Promise<void> {
@@ -41,16 +43,21 @@ export class SupervisedCommand {
   #isKilled = false;
 
   /** @param directory the working directory, if it must be entered again because the mount now covers it */
-  static async start(command: readonly string[], directory: string | undefined): Promise<SupervisedCommand> {
+  static async start(
+    command: readonly string[],
+    directory: string | undefined,
+    user: CommandUser | undefined,
+  ): Promise<SupervisedCommand> {
     // Orphans must be reaped here, or a container without an init process would keep them in the group.
     libc.prctl(PR_SET_CHILD_SUBREAPER, 1n);
     const [input, lifeline] = Descriptor.pair(Open.CLOEXEC);
     try {
-      const watchdog = await spawnInSession(["/bin/sh", "-c", WATCHDOG], { environment: [], input });
-      const options = { environment: callerEnvironment(), directory: directory && toRaw(directory) };
+      const watchdog = await spawnInSession([toRaw(SHELL), "-c", WATCHDOG], { environment: [], input });
+      const launch = { words: command.map(toRaw), environment: callerEnvironment() };
+      const { words, environment } = user?.wrap(launch) ?? launch;
       // A signal that a standby received would kill the starting command.
       discardUserSignal();
-      const pid = await spawnInSession(command.map(toRaw), options);
+      const pid = await spawnInSession(words, { environment, directory: directory && toRaw(directory) });
       const line = new TextEncoder().encode(`${pid}\n`);
       libc.write(lifeline.number, line, BigInt(line.length));
       return new SupervisedCommand(pid, watchdog);

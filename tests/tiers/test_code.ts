@@ -10,6 +10,7 @@ export const PROGRAMS: readonly string[] = [
     "actionlint",
     "chromium-headless-shell",
     "dqlite",
+    "busybox",
     "fusermount3",
     "haproxy",
     "ip",

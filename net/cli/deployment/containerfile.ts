@@ -34,11 +34,17 @@ export function containerfile(options: ServiceOptions): string {
   ];
   return `${header.join("\n")}
 FROM debian:trixie-slim
-COPY --chmod=755 walraft /usr/local/bin/walraft
+# walraft copy-program needs a static shell. Nodes do not, so the build continues without a package mirror.
+RUN apt-get update && apt-get install --yes --no-install-recommends busybox-static; rm -rf /var/lib/apt/lists/*
 RUN useradd --uid ${CONTAINER_USER} --create-home walraft && install -d -o walraft -m 700 /data
+COPY walraft /usr/local/bin/walraft
+RUN find /usr/local/bin/walraft ! -perm 755 -exec chmod 755 {} +
+# Unpack the program at build time rather than on every container start. Root and the user share its files.
+RUN XDG_CACHE_HOME=/root/.cache walraft --version && chmod a+rX /root/.cache/walraft/*/* \\
+  && cp -al /root/.cache /home/walraft && rm -r /home/walraft/.cache/walraft/*/deno_dir \\
+  && find /home/walraft/.cache -type d -exec chown walraft: {} +
 USER ${CONTAINER_USER}:${CONTAINER_USER}
 ENV XDG_CACHE_HOME=/home/walraft/.cache
-# Unpack the program at build time rather than on every container start.
 RUN walraft --version
 VOLUME /data
 ENTRYPOINT ["walraft"]

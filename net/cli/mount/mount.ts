@@ -1,6 +1,7 @@
 import { UsageError } from "../../common/usage_error.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DIRECTORY_OPTIONS, readDirectoryOptions } from "./directory_options.ts";
+import { readUser } from "./user_option.ts";
 
 export const MOUNT = clientCommand({
   name: "mount",
@@ -23,6 +24,12 @@ export const MOUNT = clientCommand({
       default: false,
       help: "let other users access the directory, subject to its files' permissions",
     },
+    {
+      kind: "text",
+      name: "user",
+      value: "USER[:GROUP]",
+      help: "run the command as this user, without privileges; needs root, and implies --allow-other",
+    },
   ],
   timeout: { defaultMs: 30_000, help: "how long to try to reach the cluster at startup" },
   examples: [
@@ -36,7 +43,9 @@ Run the same command on a second machine: it waits, and takes over if the first 
 Without a command, the mount stays in the foreground. With one, it exits with the command's exit code.
 
 Mounting needs FUSE and the schema permission. It marks each database as externally written, so the cluster
-rejects SQL writes to it until an administrator clears the mark.`,
+rejects SQL writes to it until an administrator clears the mark.
+
+Unlike other options, --user is not read from the environment.`,
   runsProgram: true,
   endsBySignal: true,
   read: (given, reader) => {
@@ -46,7 +55,12 @@ rejects SQL writes to it until an administrator clears the mark.`,
       );
     }
     const command = reader.allWords.slice(1);
-    return { ...readDirectoryOptions(given), command, imports: given.import, allowsOthers: given.allowOther };
+    // Mounts of earlier releases pass WALRAFT_USER to their commands, which may use it for something else.
+    const user = given.user === undefined || reader.source("user") === "environment"
+      ? undefined
+      : readUser(given.user);
+    const allowsOthers = given.allowOther || user !== undefined;
+    return { ...readDirectoryOptions(given), command, imports: given.import, allowsOthers, user };
   },
   run: async (options, context) => (await import("./start_mount.ts")).startMount(options, context),
 });

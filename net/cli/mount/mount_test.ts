@@ -1,6 +1,7 @@
 import { deepStrictEqual, throws } from "node:assert/strict";
 import type { MountOptions } from "../../mount/mount_options.ts";
 import { parseCommandLine } from "../arguments.ts";
+import { readUser } from "./user_option.ts";
 
 function parse(line: string) {
   return (parseCommandLine(`mount ${line}`.split(" "), {}, () => "", "") as { options: MountOptions })
@@ -47,4 +48,22 @@ Deno.test("mount: rejects a command line whose meaning is unclear", () => {
     "--replicate a=x -- app serve": /missing required argument 'directory'/,
   };
   for (const [line, message] of Object.entries(cases)) throws(() => parse(line), message, line);
+});
+
+Deno.test("readUser() accepts names and numbers, and rejects anything else", () => {
+  deepStrictEqual(["app", "0:staff", "1a:007"].map(readUser), [
+    { user: "app", group: undefined },
+    { user: 0, group: "staff" },
+    { user: "1a", group: 7 },
+  ]);
+  for (const text of ["", "a:", ":a", "a:b:c", "-1", "4294967295", "a b"]) {
+    throws(() => readUser(text), /specify USER or USER:GROUP/, text);
+  }
+});
+
+Deno.test("mount: --user implies --allow-other, and WALRAFT_USER has no effect", () => {
+  const { user, allowsOthers } = parse("data --files f --user 5");
+  deepStrictEqual([user, allowsOthers], [{ user: 5, group: undefined }, true]);
+  const { options } = parseCommandLine(["mount", "data", "--files=f"], { WALRAFT_USER: "a" }, () => "", "");
+  deepStrictEqual((options as MountOptions).user, undefined);
 });

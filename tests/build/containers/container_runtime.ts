@@ -71,12 +71,15 @@ export async function buildImage(containerfile: string, context: string, root: s
   const environment = [PATH];
   const settings = new Map([["USER", "0:0"]]);
   const enter = () => ["chroot", `--userspec=${settings.get("USER")}`, root, "env", "-i", ...environment];
-  for (const [, name = "", text = ""] of containerfile.matchAll(/^([^#\s]+) (.*)$/gm)) {
+  for (
+    const [, name = "", text = ""] of containerfile.replaceAll("\\\n", "").matchAll(/^([^#\s]+) (.*)$/gm)
+  ) {
     if (name === "RUN") await shell('exec "$@"', ...enter(), "sh", "-c", text);
     else if (name === "ENV") environment.push(text);
     else if (name === "COPY") {
-      const [, mode = "", source, target] = /^--chmod=(\d+) (\S+) (\S+)$/.exec(text) ?? assert.fail(text);
-      await shell('install -m "$@"', mode, `${context}/${source}`, `${root}${target}`);
+      // An option would need BuildKit. A downloaded file is not executable.
+      const [, source, target] = /^(\w\S*) (\S+)$/.exec(text) ?? assert.fail(text);
+      await shell('install -m 644 "$@"', `${context}/${source}`, `${root}${target}`);
     } else {
       assert.match(name, /^(FROM|USER|VOLUME|ENTRYPOINT|CMD)$/);
       settings.set(name, text);

@@ -103,7 +103,7 @@ export class LocalImport {
   #twoCopies(): Error {
     return new Error(
       `the cluster already has a database ${this.#placeholder.database}; ` +
-        "to use that one, move the local file away, and to use the local file, choose another database name",
+        "to use that one, which may be older, move the local file away, and to use the local file, choose another database name",
     );
   }
 

@@ -92,7 +92,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     for (const [index, mode] of all.entries()) {
       const kind = index % 2 === Math.floor(index / 2) % 2 ? ShellConnection : NativeConnection;
       await using connection = await create(`${mount.directory}/${mode.name}`, mode, kind);
-      const transactions = [insertRows(1), `PRAGMA cache_size = 2; ${SPILLING}`];
+      const transactions = [insertRows(1), `PRAGMA cache_size = 2; PRAGMA shrink_memory; ${SPILLING}`];
       for (const [count, sql] of transactions.entries()) {
         Deno.writeTextFileSync(`${mount.directory}/before-${mode.name}`, "");
         await connection.run(sql);

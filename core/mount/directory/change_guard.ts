@@ -47,6 +47,8 @@ export interface ChangeGuard {
   sync(call?: SyncCall): MaybePromise<void>;
   /** Call when a process closes a file. It never fails. */
   close(file: GuardedFile): MaybePromise<void>;
+  /** Whether the file's changes reach the cluster. */
+  replicates(file: GuardedFile): boolean;
   /** Call after each change to a file's locks. */
   noteLocks(file: GuardedFile, isLockedBySqlite: boolean): void;
   /** Call before SQLite's exclusive lock on a database is released. It must be released even if this fails. */
@@ -99,6 +101,10 @@ export class StandbyGuard implements ChangeGuard {
   sync(): void {}
 
   close(): void {}
+
+  replicates(): boolean {
+    return false;
+  }
 
   noteLocks(): void {}
 

@@ -1,8 +1,9 @@
-import { andThen, attempt, catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
+import { andThen, catching, type MaybePromise } from "../../base/async/maybe_promise.ts";
 import { FrameHeader } from "../wal_format.ts";
 import type { ChangeGuard, GuardedFile, SyncCall } from "./change_guard.ts";
 import type { ChangeTracker } from "./change_tracker.ts";
 import type { Entry } from "./entry.ts";
+import { isRolledBack } from "./rollback_check.ts";
 import { SqliteConnections } from "./sqlite_connections.ts";
 import {
   databaseOf,
@@ -33,8 +34,6 @@ export class CommitGuard implements ChangeGuard {
   readonly #connections: SqliteConnections;
   /** The offset of each WAL's commit frame that still lacks its checksum. */
   readonly #unsealed = new WeakMap<Entry, number>();
-  /** The databases whose transaction has received an error, so that a rollback ends their journal. */
-  readonly #failed = new WeakSet<Entry>();
 
   constructor(tracker: ChangeTracker, tree: TrackedTree) {
     this.#tracker = tracker;
@@ -65,13 +64,9 @@ export class CommitGuard implements ChangeGuard {
     }
     const header = at === 0 ? hotJournalHeader(this.#copy.disk, path) : undefined;
     if (header !== undefined) return this.#zeroJournal(file, path, header, length, work);
-    const paced = this.#noteRejection(
-      path,
-      () =>
-        this.#mayRecover(file, path, at + length)
-          ? this.#tracker.forceWrite(file, at, length, work)
-          : this.#tracker.write(file, at, length, isMapped, work),
-    );
+    const paced = this.#mayRecover(file, path, at + length)
+      ? this.#tracker.forceWrite(file, at, length, work)
+      : this.#tracker.write(file, at, length, isMapped, work);
     return path.endsWith("-wal") ? this.#afterWalWrite(file, entry, path, at, length) ?? paced : paced;
   }
 
@@ -95,7 +90,7 @@ export class CommitGuard implements ChangeGuard {
       this.#connections.expectDirectorySync(path, thread);
       return this.#tracker.remove(path, work);
     };
-    if (!this.#copy.byPath.has(path)) return remove();
+    if (this.#copy.byPath.get(path)?.type !== "file") return remove();
     if (isSuperJournal(path) || hotJournalHeader(this.#copy.disk, path)) {
       return this.#endJournal(path, remove);
     }
@@ -124,6 +119,10 @@ export class CommitGuard implements ChangeGuard {
       return;
     }
     if (!this.#tree.shipper.isFailing) return catching(() => this.#tree.flush(), () => {});
+  }
+
+  replicates(file: GuardedFile): boolean {
+    return this.#tree.entryOf(file.identity) !== undefined;
   }
 
   noteLocks(file: GuardedFile, isLockedBySqlite: boolean): void {
@@ -161,16 +160,16 @@ export class CommitGuard implements ChangeGuard {
     header: Uint8Array,
     length: number,
     work: () => void,
-  ): Promise<void> {
-    const isRollback = this.#endsFailedTransaction(path);
+  ): MaybePromise<void> {
+    const isRollback = this.#endsRollback(path);
     void this.#tracker.forceWrite(file, 0, length, work);
-    return isRollback ? Promise.resolve(this.#tree.flush()) : this.#flushOrUndo(file, path, 0, header);
+    if (!isRollback) return this.#flushOrUndo(file, path, 0, header);
   }
 
   /** If the cluster rejects a commit, these bytes cancel it. A recovery would otherwise apply it after all. */
   async #flushOrUndo(file: GuardedFile, path: Path, at: number, bytes: Uint8Array): Promise<void> {
     try {
-      await this.#noteRejection(path, () => this.#tree.flush());
+      await this.#tree.flush();
     } catch (error) {
       if (this.#connections.uses(path) && this.#copy.disk.status(path)?.identity === file.identity) {
         using opened = this.#copy.disk.open(path, "write");
@@ -182,25 +181,21 @@ export class CommitGuard implements ChangeGuard {
 
   /** A removal or a truncation cannot be undone, so the cluster must first accept the transaction's pages. */
   async #endJournal(path: Path, end: () => MaybePromise<void>): Promise<void> {
-    if (isSuperJournal(path) || this.#connections.uses(path) && !this.#endsFailedTransaction(path)) {
-      await this.#noteRejection(path, () => this.#tree.flush());
-    }
-    await andThen(end(), () => this.#tree.flush());
-  }
-
-  /** A rollback must remove its journal even at a quota, because the journal may be what exceeds it. */
-  #endsFailedTransaction(path: Path): boolean {
-    const database = this.#copy.byPath.get(databaseOf(path));
-    return database !== undefined && this.#failed.delete(database) && this.#tree.shipper.isFailing;
-  }
-
-  #noteRejection(path: Path, work: () => MaybePromise<void>): MaybePromise<void> {
-    const note = (error: unknown): never => {
-      const database = this.#copy.byPath.get(databaseOf(path));
-      if (database !== undefined) this.#failed.add(database);
+    if (this.#endsRollback(path)) return await end();
+    if (isSuperJournal(path) || this.#connections.uses(path)) await this.#tree.flush();
+    using journal = this.#copy.disk.open(path, "write");
+    try {
+      await andThen(end(), () => this.#tree.flush());
+    } catch (error) {
+      // After a failed removal, the kernel keeps the name for a moment, and SQLite would still apply the journal.
+      if (journal.status().links === 0) journal.truncate(0);
       throw error;
-    };
-    return attempt(work, () => {}, note);
+    }
+  }
+
+  /** A rollback must end its journal even while batches fail, because the journal may be what exceeds a quota. */
+  #endsRollback(journal: Path): boolean {
+    return this.#tree.shipper.isFailing && isRolledBack(this.#copy.disk, journal);
   }
 
   /** While batches fail, a rollback may overwrite its database, and a checkpoint may also extend it. */

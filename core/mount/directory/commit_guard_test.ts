@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { withMachines } from "../../../tests/support/directory_machine.ts";
 import type { GuardedFiles } from "../../../tests/support/guarded_files.ts";
@@ -173,7 +173,7 @@ Deno.test("at a quota, only SQLite's reads, rollbacks and checkpoints may still 
     const FULL = { reason: "no space" };
     await rejects(async () => await files.guard.sync(), FULL);
 
-    // The commit fails, and only the rollback may remove the journal.
+    // This is a commit, so it fails.
     await rejects(files.remove("db-journal"), FULL);
     ok(a.disk.status("db-journal"));
     await files.write("db", 0, BYTE);
@@ -188,6 +188,64 @@ Deno.test("at a quota, only SQLite's reads, rollbacks and checkpoints may still 
         () => files.makeDirectories("db-wal"),
       ]
     ) await rejects(change, FULL, `${change}`);
-    await rejects(files.remove("db-journal"), FULL);
-    strictEqual(a.disk.status("db-journal"), undefined);
+  }));
+
+/** Returns a database before and during a transaction that has spilled its cache, and that transaction's journal. */
+function sampleTransaction(synchronous: string) {
+  const directory = Deno.makeTempDirSync();
+  try {
+    using database = new DatabaseSync(`${directory}/db`);
+    database.exec(`PRAGMA page_size = 512; PRAGMA synchronous = ${synchronous};
+      CREATE TABLE t AS SELECT randomblob(400) AS x FROM json_each('[${Array(30).fill(0)}]')`);
+    const before = Deno.readFileSync(`${directory}/db`);
+    database.exec("PRAGMA cache_size = 2; PRAGMA shrink_memory; BEGIN; UPDATE t SET x = randomblob(400)");
+    return [
+      before,
+      Deno.readFileSync(`${directory}/db`),
+      Deno.readFileSync(`${directory}/db-journal`),
+    ] as const;
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
+}
+
+Deno.test("at a quota, a journal can end only if its database is as before, even after an earlier error", () =>
+  withMachines(async (a, _, { client }) => {
+    const files = await a.mount();
+    const ends = {
+      off: (path: string) => files.remove(path),
+      full: (path: string) => files.truncate(path, 0),
+      normal: (path: string) => files.write(path, 0, new Uint8Array(28)),
+    };
+    const cases = Object.entries(ends).map(([name, end]) => [name, end, ...sampleTransaction(name)] as const);
+    for (const [name, , , during, journal] of cases) {
+      await files.put(name, during);
+      await files.put(`${name}-journal`, journal);
+      files.guard.noteLocks(files.file(name), true);
+    }
+    await files.guard.sync();
+    await client.setQuota("files", { sizeBytes: 100_000 });
+    await files.put("large", "x".repeat(400_000));
+    await rejects(async () => await files.guard.sync());
+    for (const [name, end, before, during, journal] of cases) {
+      const last = during.findLastIndex((byte, at) => byte !== before[at]);
+      ok(last > 0, "The transaction has not spilled its cache");
+      for (const length of [0, last]) {
+        await files.write(name, 0, before.subarray(0, length));
+        await rejects(end(`${name}-journal`), { reason: "no space" }, name);
+        deepStrictEqual(a.disk.bytes(`${name}-journal`), journal);
+      }
+      await files.write(name, 0, before);
+      await end(`${name}-journal`);
+    }
+  }));
+
+Deno.test("a successor warns about an unfinished transaction from another directory", () =>
+  withMachines(async (a, b) => {
+    const files = await a.mount();
+    await files.put("a-mj0123459AB", "/srv/a-journal\0/srv/b-journal\0");
+    await files.put("c-mj0123459AB", "/data/c-journal\0");
+    await a.stop();
+    await b.mount();
+    match(b.log, /^Warning: a-mj0123459AB belongs to an unfinished transaction .* in \/srv\. .*\n$/);
   }));

@@ -264,3 +264,14 @@ Deno.test("a manifest does not permit deleting files once the mount names anothe
     await run(b, (files) => files.remove("key"));
     await rejects(a.mount(), /\(added: key\)/);
   }));
+
+Deno.test("naming a stored database whose local file is missing needs --delete, unless it was imported", () =>
+  withMachines(async (a) => {
+    await run(a, fill);
+    a.record = { ...FILES_RECORD, named: [{ path: "key", database: "key" }] };
+    await a.unmounted.remove("key");
+    await a.unmounted.put("key/placeholder", "");
+    await rejects(a.upload(), /deleted locally \(key\); pass --delete/);
+    await a.unmounted.put("key.before-walraft", "key");
+    await a.upload();
+  }));

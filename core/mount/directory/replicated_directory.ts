@@ -12,6 +12,8 @@ import { editsError } from "./local_changes.ts";
 import { adoptOptions } from "./option_changes.ts";
 import { leavesDirectory, outsideLinksMessage } from "./path_rules.ts";
 import type { DirectoryPorts } from "./ports.ts";
+import { foreignDirectoryOf, isSuperJournal } from "./sqlite_files.ts";
+import { textOfPath } from "./stored_format.ts";
 import type { TrackedTree } from "./tracked_tree.ts";
 import { uploadFirstCopy } from "./upload.ts";
 
@@ -96,6 +98,7 @@ export class ReplicatedDirectory {
       type === "symlink" && leavesDirectory(copy.disk, path)
     );
     if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
+    this.#reportMovedTransactions();
     if (state.setAside.count() > 0) {
       ports.report("Warning: .walraft/set-aside has files; review and delete them");
     }
@@ -127,6 +130,21 @@ export class ReplicatedDirectory {
     await this.#markInUse();
     await state.replaceLocalChanges(comparison);
     await manifest.settle();
+  }
+
+  /** Journals name their super-journal by its absolute path. If that is missing, SQLite rolls nothing back. */
+  #reportMovedTransactions(): void {
+    const { copy, ports } = this.#state;
+    for (const path of copy.byPath.keys().filter(isSuperJournal)) {
+      const former = foreignDirectoryOf(copy.disk, path);
+      if (former === undefined) continue;
+      ports.report(
+        `Warning: ${textOfPath(path)} belongs to an unfinished transaction over attached databases in ` +
+          `${
+            textOfPath(former)
+          }. Unless the application still uses that path, SQLite keeps part of the transaction`,
+      );
+    }
   }
 
   async #markInUse(): Promise<void> {

@@ -4,14 +4,15 @@ import { HEADER_BYTES, isWalHeader, pageSizeOf } from "../../pages/database_head
 import { FRAME_HEADER_BYTES, FrameHeader, uint32At, WAL_HEADER_BYTES, WalHeader } from "../wal_format.ts";
 import { SIDE_SUFFIX } from "./exclusions.ts";
 import type { LocalDirectory, LocalFile } from "./ports.ts";
-import { type Path, typeOf } from "./stored_format.ts";
+import { parentOf, type Path, typeOf } from "./stored_format.ts";
 
 export const SALT_BYTES = 8;
-const JOURNAL_HEADER_BYTES = 28;
+export const JOURNAL_HEADER_BYTES = 28;
 const JOURNAL_MAGIC = "d9d505f920a163d7";
 /** The lowest bit selects the byte order of the checksums. */
 const WAL_MAGIC = 0x377f0682;
 const PAGE_BYTES_MIN = 512;
+const PATH_BYTES_MAX = 4_096;
 
 /** The end of a transaction in a WAL. */
 export interface CommitFrame {
@@ -40,7 +41,19 @@ export function isSuperJournal(path: Path): boolean {
 export function hotJournalHeader(disk: LocalDirectory, path: Path): Uint8Array | undefined {
   if (!path.endsWith("-journal")) return undefined;
   const header = startOf(disk, path, JOURNAL_HEADER_BYTES);
-  return header.toHex().startsWith(JOURNAL_MAGIC) ? header : undefined;
+  return hasJournalMagic(header) ? header : undefined;
+}
+
+export function hasJournalMagic(header: Uint8Array): boolean {
+  return header.toHex().startsWith(JOURNAL_MAGIC);
+}
+
+/** Returns the directory in which a super-journal's transaction ran, if that was not this one. */
+export function foreignDirectoryOf(disk: LocalDirectory, superJournal: Path): Path | undefined {
+  const [first = ""] = Buffer.from(startOf(disk, superJournal, PATH_BYTES_MAX)).toString("latin1").split(
+    "\0",
+  );
+  return first.startsWith("/") && !first.startsWith(`${disk.path}/`) ? parentOf(first) : undefined;
 }
 
 export function isWal(disk: LocalDirectory, path: Path): boolean {

@@ -47,7 +47,7 @@ export async function planUpload(state: DirectoryState, head: Head, mayDelete: b
   // An import has removed its database's side files.
   const deleted = [...changes.keys()].filter((path) =>
     copy.disk.status(path) === undefined && !(excluded.has(path) && SIDE_SUFFIX.test(path))
-  );
+  ).concat(replacedByPlaceholders(state, comparison.listing));
   if (deleted.length > 0 && !mayDelete) {
     throw new DirectoryError(
       `files were deleted locally (${
@@ -63,6 +63,19 @@ export async function planUpload(state: DirectoryState, head: Head, mayDelete: b
   requireUploadable(state, changes);
   const reowned = comparison.reowned.filter((path) => !changes.has(path));
   return { ...comparison, changes, edits: edits.sort(), reowned, excluded: [...excluded] };
+}
+
+/** Returns the stored files that get a `--replicate`, although this machine has no file to import, and imported none. */
+function replacedByPlaceholders({ copy, record }: DirectoryState, { rows }: Listing): Path[] {
+  return record.named.map(({ path }) => pathOfText(path)).filter((path) => {
+    const original = `${path}.before-walraft`;
+    const wasImported = copy.disk.status(original) !== undefined && !rows.has(original);
+    return hasData(rows.get(path)) && typeOf(copy.disk.status(path)) === "directory" && !wasImported;
+  });
+}
+
+function hasData(file: Attributes | undefined): boolean {
+  return typeOf(file) === "file" && file?.size !== 0;
 }
 
 /** A forgotten `--replicate` must not remove a database from the mount. */
@@ -84,7 +97,6 @@ function requireNoPlaceholder({ copy, record }: DirectoryState, head: Head): voi
 export function conflictsOf(copy: WorkingCopy, { rows }: Listing, changes: LocalChanges): Path[] {
   const isDirectoryAfterward = (path: Path): boolean =>
     path === TOP || typeOf(changes.has(path) ? changes.get(path) : rows.get(path)) === "directory";
-  const hasData = (file: Attributes | undefined): boolean => typeOf(file) === "file" && file?.size !== 0;
   const conflicts = new Set<Path>();
   for (const [path, status] of changes) {
     const [entry, row] = [copy.byPath.get(path), rows.get(path)];

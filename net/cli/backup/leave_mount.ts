@@ -22,10 +22,23 @@ export async function findLocalPlace(
   const placeholder = found?.isDirectory ? await placeholderAt(name, path) : undefined;
   if (found !== undefined && placeholder === undefined) return undefined;
   const last = level === "stale" ? undefined : await lastFileOf(name, context);
+  if (placeholder !== undefined) await requireUnmounted(name, path, context);
   // A standby's placeholder gets the mode only at a takeover.
   if (placeholder !== undefined) return { ...placeholder, mode: last?.mode ?? placeholder.mode };
   const directory = await Deno.realPath(dirname(path)).catch(() => undefined);
   return last?.path === `${directory}/${basename(path)}` ? last : undefined;
+}
+
+/** The copy would miss the owner's later commits, and a standby could no longer take over. */
+async function requireUnmounted(name: string, path: string, context: ClientContext): Promise<void> {
+  const { client } = await inClusterOf(name, context);
+  // A token may lack the permission, and a cluster without a leader has no owner.
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(LOOKUP_MS_MAX)]);
+  const cluster = await client.cluster({ signal }).catch(() => undefined);
+  if (!cluster?.mounts?.some(({ database }) => database === name)) return;
+  throw new Error(
+    `Cannot replace the placeholder ${path}: ${name} is mounted; stop the standbys and then the owner`,
+  );
 }
 
 async function lastFileOf(name: string, context: ClientContext): Promise<StoredMount["file"]> {

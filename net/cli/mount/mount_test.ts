@@ -64,6 +64,6 @@ Deno.test("readUser() accepts names and numbers, and rejects anything else", () 
 Deno.test("mount: --user implies --allow-other, and WALRAFT_USER has no effect", () => {
   const { user, allowsOthers } = parse("data --files f --user 5");
   deepStrictEqual([user, allowsOthers], [{ user: 5, group: undefined }, true]);
-  const { options } = parseCommandLine(["mount", "data", "--files=f"], { WALRAFT_USER: "a" }, () => "", "");
-  deepStrictEqual((options as MountOptions).user, undefined);
+  const parsed = parseCommandLine(["mount", "data", "--files=f"], { WALRAFT_USER: "a" }, () => "", "");
+  deepStrictEqual((parsed as { options: MountOptions }).options.user, undefined);
 });

@@ -71,6 +71,7 @@ export class FileSystem {
       case Op.setlk:
       case Op.setlkw: {
         const [lock, waitingId] = [request.lock(), request.op === Op.setlkw ? request.id : undefined];
+        this.#guarded.warnOfVolume(inode, this.#fileOf(request), lock);
         const set = (): MaybePromise<Reply> =>
           waitingId === undefined
             ? this.#locks.set(inode, lock)

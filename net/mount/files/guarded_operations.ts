@@ -5,10 +5,11 @@ import { joinPath, type Path } from "../../../core/mount/directory/stored_format
 import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
 import { overlaps, type RangeLock } from "../../../core/mount/range_locks.ts";
 import { localStatusOf } from "../directory/local_disk.ts";
-import { Errno, SystemError } from "../system/libc.ts";
+import { Errno, fromRaw, SystemError } from "../system/libc.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode, rawPathOf } from "./local_inode.ts";
 import type { Namespace } from "./namespace.ts";
+import { unnamedVolumeWarning } from "./single_file_volumes.ts";
 
 const FALLOC_KEEP_SIZE = 1;
 const RENAME_EXCHANGE = 2;
@@ -33,6 +34,7 @@ export class GuardedOperations {
   readonly #names: Pick<Namespace, "isReplicated">;
   readonly #report: (message: string) => void;
   readonly #synced = new WeakSet<OpenFile>();
+  readonly #checkedForVolume = new WeakSet<OpenFile>();
 
   constructor(
     guard: ChangeGuard | undefined,
@@ -92,6 +94,16 @@ export class GuardedOperations {
       change,
       (error) => andThen(change(), () => Promise.reject(error)),
     );
+  }
+
+  /** Call for each lock. A connection's first one reveals a database that it has reached without its WAL. */
+  warnOfVolume(inode: Inode, opened: OpenFile, lock: RangeLock): void {
+    if (!(inode instanceof LocalInode) || !isSqliteLock(lock) || this.#checkedForVolume.has(opened)) return;
+    this.#checkedForVolume.add(opened);
+    const file = fileOf(inode);
+    const path = this.#guard?.replicates(file) ? file.path() : undefined;
+    const warning = path && unnamedVolumeWarning(lock.pid, fromRaw(path));
+    if (warning) this.#report(warning);
   }
 
   close(inode: Inode): MaybePromise<void> {

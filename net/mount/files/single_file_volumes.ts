@@ -57,6 +57,14 @@ export class VolumeWatch {
   }
 }
 
+/** An unnamed database's checkpoints are replicated like any other write, so the mount keeps running. */
+export function unnamedVolumeWarning(pid: number, name: string): string | undefined {
+  const [volume] = volumesIn(mountsOf(pid), name);
+  return volume &&
+    `Warning: a process can reach ${name} through the single-file volume ${volume}. Its journal or ` +
+      `WAL is then outside the mount, so a takeover can lose commits or corrupt the database; ${FIX}`;
+}
+
 export function foreignWalError(thread: number, name: string): Error {
   return committedOutside(
     name,

@@ -8,9 +8,9 @@ import { isTestFile } from "./tiers.ts";
 export const PROGRAMS: readonly string[] = [
   ...[
     "actionlint",
+    "busybox",
     "chromium-headless-shell",
     "dqlite",
-    "busybox",
     "fusermount3",
     "haproxy",
     "ip",

@@ -40,8 +40,8 @@ RUN useradd --uid ${CONTAINER_USER} --create-home walraft && install -d -o walra
 COPY walraft /usr/local/bin/walraft
 RUN find /usr/local/bin/walraft ! -perm 755 -exec chmod 755 {} +
 # Unpack the program at build time rather than on every container start. Root and the user share its files.
-RUN XDG_CACHE_HOME=/root/.cache walraft --version && chmod a+rX /root/.cache/walraft/*/* \\
-  && cp -al /root/.cache /home/walraft && rm -r /home/walraft/.cache/walraft/*/deno_dir \\
+RUN XDG_CACHE_HOME=~root/.cache walraft --version && chmod a+rX ~root/.cache/walraft/*/* \\
+  && cp -al ~root/.cache /home/walraft && rm -r /home/walraft/.cache/walraft/*/deno_dir \\
   && find /home/walraft/.cache -type d -exec chown walraft: {} +
 USER ${CONTAINER_USER}:${CONTAINER_USER}
 ENV XDG_CACHE_HOME=/home/walraft/.cache

@@ -63,7 +63,8 @@ export async function buildImage(containerfile: string, context: string, root: s
     mount --bind local usr/local/bin
     mount -t proc proc proc
     for name in null urandom; do touch "dev/$name"; mount --bind "/dev/$name" "dev/$name"; done
-    touch etc/passwd etc/group etc/hosts
+    touch etc/group etc/hosts
+    echo root:x:0:0::/root:/bin/sh > etc/passwd
     echo "UID_MAX 60000" > etc/login.defs
     echo 'hosts: files' > etc/nsswitch.conf`,
     root,

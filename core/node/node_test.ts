@@ -349,8 +349,8 @@ Deno.test("a dropped database's metadata is durably removed before its data file
       if (kind === "sync_done" && path === "db") removed.push("synced");
     };
     await cluster.finish(cluster.node(1).dropDatabase("main", 10_000));
-    await cluster.until(() => removed.length === 4);
-    deepStrictEqual(removed, ["db/main.meta", "synced", "db/main.db", "db/main.sum"]);
+    await cluster.until(() => removed.length === 5);
+    deepStrictEqual(removed, ["db/main.meta", "synced", "db/main.db", "synced", "db/main.sum"]);
     disk.onOperation = undefined;
   }, { checkpointBytes: 1 });
 });

@@ -144,7 +144,7 @@ export interface MountAdmin {
    */
   clearMark(name: string, timeoutMs: Milliseconds): Promise<boolean>;
   /**
-   * Describes those of the databases that have a mark, a record or a file's mode, from this node's own state. A cluster that has never
+   * Describes the listed databases that have a mark, a record or a file's mode, from this node's own state. A cluster that has never
    * had a mount reads the mark only if it is asked for a single database.
    */
   describeMounts(names: readonly string[], timeoutMs: Milliseconds): Promise<StoredMount[]>;

@@ -56,7 +56,7 @@ Deno.test("a mount continues from v13/mounted_files.sql and v13/manifest-1.json"
     deepEqual(fresh.disk.describe(), old.disk.describe());
   }));
 
-Deno.test("a manifest's hashes and a large file's changes are those of v14/mounted_files.json", () =>
+Deno.test("a manifest's hashes and a large file's changes match v14/mounted_files.json", () =>
   withMachines(async (machine, _, { client }) => {
     await writeSample(machine);
     const files = await machine.mount({ imports: true });

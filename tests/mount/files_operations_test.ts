@@ -88,7 +88,7 @@ async function compare(cluster: ProcessCluster, seed: number) {
   for (const { log } of [first, second, empty]) doesNotMatch(log, /set-aside/);
 }
 
-/** Each process of `operations.py` has its own directory, and those of `races.py` share their names. */
+/** Each process of `operations.py` has its own directory, and `races.py`'s processes share their names. */
 async function compareConcurrently(cluster: ProcessCluster, seed: number) {
   const start = (machine: string) =>
     new MountProcess(cluster, `shared${seed}`, {

@@ -31,7 +31,7 @@ interface Move {
 
 /**
  * Translates an owner's file operations into the backlog, and rejects those that could not be replicated. Its methods
- * are those of `ChangeGuard`, and `CommitGuard` calls them.
+ * mirror `ChangeGuard`, and `CommitGuard` calls them.
  */
 export class ChangeTracker {
   readonly #tree: TrackedTree;

@@ -24,7 +24,7 @@ export interface Comparison {
   readonly unproven: readonly Path[];
   /** The paths that differ from the cluster's only in their modification time or their owner. */
   readonly retouched: readonly Path[];
-  /** Those of them whose owner was changed here. */
+  /** The retouched paths whose owner was changed here. */
   readonly reowned: readonly Path[];
   /** What the manifest shows about the content of the cluster's inodes. */
   readonly known: ReadonlyMap<number, KnownContent>;

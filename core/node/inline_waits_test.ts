@@ -71,12 +71,13 @@ Deno.test("a query whose snapshot expires while it waits does not run inline", a
 
 Deno.test("a preempted inline rehearsal does not make its transaction take the write lock", async () => {
   await using fixture = await start();
-  const { cluster, client } = fixture;
+  const { cluster, client, inlineCount } = fixture;
   const { clock } = cluster.network;
   const [nowMs, { run }] = [clock.nowMs.bind(clock), Rehearser.prototype];
   Rehearser.prototype.run = function (...values) {
-    let extraMs = 0;
-    clock.nowMs = () => nowMs() + (extraMs += 100);
+    // The first two readings precede the statement.
+    let readings = 0;
+    clock.nowMs = () => nowMs() + (++readings > 2 ? 900 : 0);
     try {
       return run.apply(this, values);
     } finally {
@@ -84,6 +85,22 @@ Deno.test("a preempted inline rehearsal does not make its transaction take the w
       Rehearser.prototype.run = run;
     }
   };
+  const before = inlineCount();
   await client.run(`BEGIN; ${TAKE}; ${TAKE}; COMMIT`);
-  deepStrictEqual([countsOf(cluster).concurrentCommits, countsOf(cluster).locks.size], [1, 0]);
+  const { concurrentCommits, locks } = countsOf(cluster);
+  deepStrictEqual([concurrentCommits, locks.size, inlineCount() - before], [1, 0, 2]);
+});
+
+Deno.test("a rehearsal without foreign keys does not approve a statement whose cascade is slow", async () => {
+  await using fixture = await start();
+  const { client, other, inlineCount } = fixture;
+  await client.run(`CREATE TABLE parent (id INTEGER PRIMARY KEY);
+    CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE);
+    CREATE TRIGGER slow AFTER DELETE ON child BEGIN SELECT trim(old.id); END;
+    PRAGMA foreign_keys = OFF`);
+  const script = "BEGIN; DELETE FROM parent WHERE id = 1; ROLLBACK";
+  for (let run = 0; run < 10; run++) await client.run(script);
+  const before = inlineCount();
+  await other.run(script);
+  strictEqual(inlineCount(), before);
 });

@@ -111,17 +111,34 @@ Deno.test("a write that does too much work inline is undone and runs once in an 
   });
 });
 
-Deno.test("writes with large parameters, functions or triggers never run inline", async () => {
+Deno.test("writes with large parameters or slow functions, also in triggers, never run inline", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     ok(!await isShort(cluster, () => run(INSERT, ["x".repeat(20_000)])));
     await run("CREATE TABLE heard (v)");
-    await run("CREATE TRIGGER hears AFTER INSERT ON t BEGIN INSERT INTO heard VALUES (new.v); END");
+    await run("CREATE TRIGGER hears AFTER INSERT ON t BEGIN INSERT INTO heard VALUES (trim(new.v)); END");
     for (let row = 0; row < 40; row++) {
       ok(!await isShort(cluster, () => run(INSERT, [`trigger ${row}`])));
       ok(!await isShort(cluster, () => run("UPDATE heard SET v = upper(trim(v)) WHERE rowid = ?", [row])));
     }
     strictEqual((await cluster.rows(1, "SELECT * FROM heard")).length, 40);
+  });
+});
+
+Deno.test("a trigger runs inline, and exactly once if it rejects the row or has too much work", async () => {
+  await withTable(async (cluster, run) => {
+    await run("CREATE TABLE tally (id INTEGER PRIMARY KEY, n)");
+    await run(
+      "INSERT INTO tally WITH r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r LIMIT 9000) SELECT i, 0 FROM r",
+    );
+    await run(`CREATE TRIGGER counts AFTER INSERT ON t BEGIN
+      UPDATE tally SET n = n + 1 WHERE id <= iif(new.v = 'all', 9000, 1);
+      SELECT RAISE(ABORT, 'not this one') WHERE new.v = 'bad';
+    END`);
+    const rows = await warm(cluster, run);
+    ok(await isShort(cluster, () => rejects(run(INSERT, ["bad"]), /not this one/)));
+    ok(!await isShort(cluster, () => run(INSERT, ["all"])));
+    deepStrictEqual(await cluster.rows(1, "SELECT max(n), sum(n) FROM tally"), [[rows + 1, rows + 9000]]);
   });
 });
 
@@ -150,9 +167,9 @@ Deno.test("a write qualifies to run inline under only one schema version", async
     const other = "DELETE FROM t WHERE id = ?";
     await cluster.untilInline(1, "writes", () => run(other, [1]));
     await run("CREATE TABLE gone (id)");
-    await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (old.id); END");
+    await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (trim(old.id) + 0); END");
     // The inserts move the session back to the main thread. The DELETE statement ran inline earlier, but now
-    // that it fires a trigger, it must run in an executor.
+    // that it fires a slow trigger, it must run in an executor.
     await warm(cluster, run, "again");
     ok(!await isShort(cluster, () => run(other, [3])));
     deepStrictEqual(await cluster.rows(1, "SELECT id FROM gone"), [[3]]);

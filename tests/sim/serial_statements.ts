@@ -223,12 +223,13 @@ export const INTERACTIVE: readonly Template[] = [
   () => COUNTERS,
 ];
 
-/** Statements without triggers, which can run on the main thread. */
+/** Statements that can run on the main thread. */
 export const INLINE: readonly Template[] = [
   ({ key }) => plain("SELECT balance, upper(stamp) FROM accounts WHERE id = ?", key()),
   ({ key }) => plain("UPDATE accounts SET stamp = ifnull(stamp, 0) + 1 WHERE id = ? RETURNING stamp", key()),
   ({ key, value }) => insert("INSERT", "notes", "account", [[key(), value()]]),
   ({ key }) => plain("SELECT count(*) FROM notes WHERE account = ?", key()),
+  ({ key }) => plain("UPDATE accounts SET balance = json_array(balance) ->> 0 + 1 WHERE id = ?", key()),
 ];
 
 /** Statements that make a concurrent transaction take the write lock. */

@@ -39,8 +39,12 @@ const SCHEMA = [
   `INSERT INTO parent SELECT i, i, i FROM ${count(100)}`,
   "CREATE TABLE child (id INTEGER PRIMARY KEY, k REFERENCES parent, v)",
   `INSERT INTO child SELECT i, 1 + i % 50, i FROM ${count(20_000)}`,
+  // A deletion cascades through a long chain, and an update rewrites a large table.
+  "CREATE TABLE chain (id INTEGER PRIMARY KEY, k UNIQUE REFERENCES chain ON DELETE CASCADE, v)",
+  `INSERT INTO chain SELECT i, nullif(i - 1, 0), i FROM ${count(5_000)}`,
+  "CREATE TRIGGER spreads AFTER UPDATE ON chain BEGIN UPDATE same SET v = new.v; END",
 ];
-const TABLES = ["same", "large", "huge", "long_keys", "wide", "parent", "child"];
+const TABLES = ["same", "large", "huge", "long_keys", "wide", "parent", "child", "chain"];
 const EXPRESSIONS = [
   "id",
   "k",

@@ -12,6 +12,8 @@ const CHECKS_PER_TIMED = 8;
  * it in the simulator, whose clock stands still.
  */
 export const EXTENSION = { ms: 1, checksMax: 1_024 };
+/** No run continues after this long. Functions of large values can take longer within `CHECKS_MAX`. */
+export const RUN_MS_MAX = 10;
 
 /**
  * Limits for sessions on the main thread. Copying larger values or results would block the thread for
@@ -65,8 +67,9 @@ export class RunGuard implements CancelFlag {
       this.#gapMs = 0;
     } else this.#gapMs = Math.max(this.#gapMs, nowMs - this.#checkedMs);
     this.#checkedMs = nowMs;
-    if (!this.isExtended) return false;
-    return this.#checks > EXTENSION.checksMax || nowMs - this.#beganMs - this.#gapMs >= EXTENSION.ms;
+    const runMs = nowMs - this.#beganMs - this.#gapMs;
+    if (!this.isExtended) return runMs >= RUN_MS_MAX;
+    return this.#checks > EXTENSION.checksMax || runMs >= EXTENSION.ms;
   }
 }
 

@@ -1,6 +1,6 @@
 import { deepStrictEqual, notStrictEqual, ok } from "node:assert/strict";
 import { ShortRuns } from "../../../tests/support/inline_runs.ts";
-import { CHECKS_MAX, EXTENSION, RunGuard } from "./run_guard.ts";
+import { CHECKS_MAX, EXTENSION, RUN_MS_MAX, RunGuard } from "./run_guard.ts";
 
 const SEEDS = 60;
 
@@ -12,7 +12,8 @@ Deno.test("RunGuard allows further checks only during the first millisecond", ()
     while (!guard.isCancelled(7 + checks * msPerCheck)) checks++;
     return checks;
   };
-  deepStrictEqual([5, 1 / 256, 0].map(checksAt), [CHECKS_MAX, 257, EXTENSION.checksMax]);
+  deepStrictEqual([0.1, 1 / 256, 0].map(checksAt), [CHECKS_MAX, 257, EXTENSION.checksMax]);
+  deepStrictEqual(checksAt(RUN_MS_MAX / 2), 3, "slow operations end a run before it has used its checks");
 });
 
 Deno.test("RunGuard does not count one preemption against a statement, but does count a second", () => {

@@ -19,7 +19,6 @@ const SCHEMA_SIZE_MAX = 500;
  * - function calls, because most functions can run arbitrarily long
  * - `Count` and `Clear`, which scan a whole table in one step
  * - `RowData`, which drives recursive queries without ORDER BY
- * - triggers, which are separate programs
  * - virtual tables
  */
 const INLINE_OPERATIONS = words(`
@@ -34,7 +33,7 @@ const INLINE_OPERATIONS = words(`
   IfNotZero DecrJumpZero OffsetLimit IfSmaller SorterOpen SorterInsert SorterSort SorterData
   SorterNext SorterCompare Sort ResetSorter IdxInsert IdxDelete Insert NewRowid Delete ResetCount
   OpenWrite HaltIfNull MemMax RowSetAdd RowSetRead RowSetTest FkCheck FkCounter FkIfZero
-  ClrSubtype IfEmpty
+  ClrSubtype IfEmpty Program Param
 `);
 const FUNCTION_OPERATIONS = words("Function PureFunc");
 /**
@@ -45,11 +44,16 @@ const INLINE_FUNCTIONS = words(`
   current_timestamp current_date current_time date time datetime julianday unixepoch abs sign round random typeof
   lower upper
 `);
+/** These functions parse or copy each argument once, which can take a few hundred microseconds for the largest. */
+const JSON_FUNCTIONS = words("json json_valid json_extract -> ->> json_object json_array");
+/** The guard runs only between the iterations of a loop, so the calls in one iteration need a limit. */
+const JSON_CALLS_MAX = 8;
 const AGGREGATE_OPERATIONS = words("AggStep AggStep1 AggFinal AggValue");
 /** Aggregates that only add or compare. */
 const INLINE_AGGREGATES = words("count sum total avg min max");
 
 /** Column indexes in the output of EXPLAIN. */
+const ADDRESS_COLUMN = 0;
 const OPCODE_COLUMN = 1;
 const P4_COLUMN = 5;
 /** The column index of a step's description in the output of EXPLAIN QUERY PLAN. */
@@ -83,10 +87,20 @@ function hasOnlyInlineOperations(session: SqlSession, statement: SqlWithOptions)
   return session.use(explaining(statement), ({ engine, facts }) => {
     // Only new sessions load edited statistics, so a replay could use different query plans.
     if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
+    // MySQL's rules can change a statement's triggers, and a setting that recompiles every statement.
+    const programsMax = statement.options?.hasMysqlRules ? 1 : Infinity;
+    let [programs, jsonCalls] = [0, 0];
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
-      const operand = TEXT.decode(engine.columnText(P4_COLUMN));
-      if (length > PROGRAM_LENGTH_MAX || !isInlineOperation(session, opcode, operand)) return false;
+      // For a function, the operand is its name and its argument count in parentheses.
+      const name = TEXT.decode(engine.columnText(P4_COLUMN)).replace(/\(.*$/, "");
+      // The program of each trigger and foreign key action follows, with its own addresses.
+      if (engine.columnInteger(ADDRESS_COLUMN) === 0) programs++;
+      // `isRecursive` cannot see into those programs. Every recursive query has this operation.
+      if (programs > 1 && opcode === "OpenPseudo") return false;
+      if (FUNCTION_OPERATIONS.has(opcode) && JSON_FUNCTIONS.has(name)) jsonCalls++;
+      else if (!isInlineOperation(session, opcode, name)) return false;
+      if (length > PROGRAM_LENGTH_MAX || programs > programsMax || jsonCalls > JSON_CALLS_MAX) return false;
     }
     return true;
   });
@@ -100,10 +114,8 @@ function isRecursive(session: SqlSession, statement: SqlWithOptions): boolean {
   });
 }
 
-/** @param operand the P4 operand as EXPLAIN prints it. For a function, this is the name and argument count. */
-function isInlineOperation(session: SqlSession, opcode: string, operand: string): boolean {
+function isInlineOperation(session: SqlSession, opcode: string, functionName: string): boolean {
   if (INLINE_OPERATIONS.has(opcode)) return true;
-  const functionName = operand.replace(/\(.*$/, "");
   if (FUNCTION_OPERATIONS.has(opcode)) {
     return INLINE_FUNCTIONS.has(functionName) || session.inlineFunctions.has(functionName);
   }

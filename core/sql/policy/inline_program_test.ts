@@ -31,6 +31,7 @@ const SHORT = [
   "SELECT v FROM p JOIN u ON u.id = p.u JOIN w ON w.k = p.title WHERE p.id = ?",
   "SELECT datetime('now'), date(?), unixepoch(created), abs(u), round(created, 2), typeof(title), random() FROM p WHERE id = ?",
   "SELECT upper(name) FROM u WHERE name = lower(?)",
+  "SELECT json_extract(name, '$.a'), name -> 'a', name ->> 'a', json_object('a', json(?)) FROM u WHERE id = ?",
   "SELECT 1",
 ];
 
@@ -41,6 +42,8 @@ const LONG = [
   "SELECT COUNT(*) FROM p",
   "SELECT strftime(?, 'now')",
   "SELECT changes()",
+  "SELECT json_patch(name, ?) FROM u WHERE id = ?",
+  `SELECT ${Array(9).fill("json(name)")} FROM u WHERE id = ?`,
   "WITH RECURSIVE r (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r LIMIT 5) SELECT max(i) FROM r",
   "WITH RECURSIVE r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r ORDER BY 1 LIMIT 5) SELECT max(i) FROM r",
   "SELECT group_concat(title) FROM p WHERE u = ?",
@@ -96,10 +99,14 @@ const SHORT_WRITES = [
   "DELETE FROM p WHERE u = ?",
   "DELETE FROM u WHERE id = ?",
   "INSERT INTO dated (v) VALUES (?)",
+  "INSERT INTO heard VALUES (?)",
+  "DELETE FROM counted WHERE id = ?",
 ];
 
 const LONG_WRITES = [
-  "INSERT INTO heard VALUES (?)",
+  "UPDATE heard SET v = ?",
+  "DELETE FROM heard WHERE v = ?",
+  "UPDATE dated SET v = ?",
   "INSERT INTO u (name) VALUES (upper(trim(?)))",
   "DELETE FROM w",
   "CREATE TABLE x (a)",
@@ -115,12 +122,20 @@ for (const engine of ENGINE_NAMES) {
       "CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT, v)",
       "CREATE TABLE heard (v)",
       "CREATE TABLE dated (id INTEGER PRIMARY KEY, v, at TEXT DEFAULT CURRENT_TIMESTAMP)",
-      "CREATE TRIGGER hears AFTER INSERT ON heard BEGIN UPDATE u SET age = 0; END",
+      "CREATE TRIGGER hears AFTER INSERT ON heard BEGIN UPDATE u SET age = new.v; END",
+      "CREATE TRIGGER slow AFTER UPDATE ON heard BEGIN SELECT trim(new.v, old.v); END",
+      "CREATE TRIGGER indirect AFTER UPDATE ON dated BEGIN UPDATE heard SET v = 1; END",
+      `CREATE TRIGGER endless AFTER DELETE ON heard BEGIN
+        SELECT (WITH RECURSIVE r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r ORDER BY 1) SELECT max(i) FROM r); END`,
+      "CREATE TABLE child (parent REFERENCES counted ON DELETE CASCADE)",
       "CREATE VIRTUAL TABLE f USING fts5 (v)",
     ];
     for (const sql of schema) database.execute(sql);
     for (const sql of SHORT_WRITES) strictEqual(isShortWrite(database, sql), true, sql);
     for (const sql of LONG_WRITES) strictEqual(isShortWrite(database, sql), false, sql);
+    const mysql = { sql: "INSERT INTO heard VALUES (1)", options: { hasMysqlRules: true } } as const;
+    database.execute("", [], { statements: [{ ...mysql, parameters: [] }] });
+    strictEqual(database.writer.canRunInline(mysql, true), false, "a trigger under MySQL's rules");
     const schemaCookie = database.writer.schemaCookie();
     database.execute("CREATE TABLE later (a)");
     notStrictEqual(database.writer.schemaCookie(), schemaCookie);
@@ -131,6 +146,7 @@ Deno.test("WriterSession does not inline a write that is fast only with foreign 
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE a (id INTEGER PRIMARY KEY)");
   database.execute("CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)");
+  database.execute("CREATE TRIGGER slow AFTER DELETE ON b BEGIN SELECT trim(old.a); END");
   const sql = "DELETE FROM a WHERE id = 1";
   const client = { foreignKeys: false, lastInsertRowid: 0, changes: 0 };
   for (let run = 0; run < 2; run++) {

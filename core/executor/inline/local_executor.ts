@@ -13,6 +13,7 @@ import { type InlineQuery, type SessionKind, sessionKindOf } from "../pool/job.t
 import type { InlineSql, MessageToExecutor, TransactionResults, WriteResults } from "../messages.ts";
 import { SESSION_BYTES_DEFAULT } from "../process/open_sessions.ts";
 import { type Executor, ExecutorSlot, type Segments } from "../pool/slots.ts";
+import { StatementGroups } from "./statement_groups.ts";
 import { TurnBudget } from "./turn_budget.ts";
 import type { StatementStatistics } from "../monitoring/statement_statistics.ts";
 
@@ -84,6 +85,7 @@ export class LocalExecutor implements Executor {
   readonly #options: LocalExecutorOptions;
   readonly slot: ExecutorSlot;
   readonly turn: TurnBudget;
+  readonly groups: StatementGroups;
   readonly transactions: InlineTransactions;
   readonly #bytesMax: number;
   readonly #runner: InlineRunner;
@@ -105,6 +107,7 @@ export class LocalExecutor implements Executor {
     this.transactions = new InlineTransactions(this.#runner.statements, journalBytes, options.isEager);
     this.slot = new ExecutorSlot("main thread", options.segments, () => this);
     this.turn = new TurnBudget(options.clock, options.endOfTurn, options.onNextTurn);
+    this.groups = new StatementGroups(options.endOfTurn);
   }
 
   get sessionBytes(): number {

@@ -160,6 +160,17 @@ export class SqlPool {
    * @param view must stay open until the statement has ended
    */
   readInTurn(view: View, query: InlineQuery, signal?: CancelSignal): MaybePromise<EncodedFields | undefined> {
+    const isConcurrent = query.rehearsal !== undefined || query.isMeasured === true;
+    return isConcurrent && this.#local !== undefined
+      ? this.#local.groups.add(query.sql, () => this.#readOrWait(view, query, signal))
+      : this.#readOrWait(view, query, signal);
+  }
+
+  #readOrWait(
+    view: View,
+    query: InlineQuery,
+    signal?: CancelSignal,
+  ): MaybePromise<EncodedFields | undefined> {
     const run = (): EncodedFields | undefined =>
       signal?.aborted === true || view.isExpired
         ? undefined

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { HTTP_STATUS } from "../../common/error_body.ts";
@@ -26,7 +27,8 @@ import {
 } from "./messages.ts";
 import { writeCursorResponse, writePipelineResponse } from "./protobuf_responses.ts";
 import { readCursor, readPipeline } from "./protobuf_requests.ts";
-import { joinJson } from "./stream.ts";
+import { readStep } from "./steps.ts";
+import { joinJson, type Json } from "./stream.ts";
 import { rejectEndUser } from "../../server/access/end_users.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ReceivedMessages } from "../../server/http/received_messages.ts";
@@ -60,12 +62,17 @@ export class HranaHttp implements HttpExtension {
     this.#greeting = { status: 200, headers: [TEXT_HEADER], body };
   }
 
-  serve(request: HttpRequest, principal: Principal, space: BodySpace): Promise<HttpResponse> | undefined {
+  serve(
+    request: HttpRequest,
+    principal: Principal,
+    space: BodySpace,
+  ): MaybePromise<HttpResponse> | undefined {
     const { path, method } = request;
     const [, segment, endpoint] = PATH.exec(path) ?? [];
     if (endpoint !== undefined) {
       if (method === "POST" && endpoint.includes("/")) {
-        return this.#respond(request, space, principal, segment, endpoint);
+        const step = endpoint === "v3/pipeline" ? this.#serveStep(request, principal, segment) : undefined;
+        return step ?? this.#respond(request, space, principal, segment, endpoint);
       }
       return method === "GET" && !endpoint.includes("/") ? Promise.resolve(this.#greeting) : undefined;
     }
@@ -107,6 +114,21 @@ export class HranaHttp implements HttpExtension {
     };
   }
 
+  /** Returns undefined if the request needs `#respond`, which gives a step the same response. */
+  #serveStep(
+    request: HttpRequest,
+    principal: Principal,
+    segment: string | undefined,
+  ): MaybePromise<HttpResponse> | undefined {
+    const { headers, body, signal } = request;
+    const isPlain = headers.get("content-type") === "application/json" && !headers.has("content-encoding") &&
+      !headers.has("x-libsql-client-version") && principal.isEndUser !== true;
+    if (!isPlain || segment === undefined || !(body instanceof Uint8Array)) return undefined;
+    const step = readStep(body);
+    const response = step && this.#service.runStep(step, segment, principal, signal);
+    return response && attempt(() => response, jsonResponse, failure);
+  }
+
   async #respond(
     request: HttpRequest,
     space: BodySpace,
@@ -130,11 +152,15 @@ export class HranaHttp implements HttpExtension {
       if (decode !== undefined) return await protobufResponse(endpoint, joinJson(response));
       return endpoint === "v3/cursor"
         ? { status: 200, headers: [TEXT_HEADER], body: utf8(response).map(withoutLineSeparators) }
-        : { status: 200, headers: [JSON_HEADER], body: response.map(encodeUnlessAscii) };
+        : jsonResponse(response);
     } catch (error) {
       return endpoint === "" ? failure(error, ({ message }) => ({ error: message })) : failure(error);
     }
   }
+}
+
+function jsonResponse(json: Json): HttpResponse {
+  return { status: 200, headers: [JSON_HEADER], body: json.map(encodeUnlessAscii) };
 }
 
 /** Decoders for the endpoints that use Protocol Buffers. */

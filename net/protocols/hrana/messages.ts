@@ -25,7 +25,7 @@ const toNumber = (value: unknown): unknown => {
 };
 const fitsInt64 = (value: bigint): boolean => BigInt.asIntN(64, value) === value;
 
-const Value = z.discriminatedUnion("type", [
+export const Value = z.discriminatedUnion("type", [
   z.object({ type: z.literal("null") }),
   z.object({
     type: z.literal("integer"),

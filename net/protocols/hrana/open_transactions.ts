@@ -16,6 +16,7 @@ export class OpenTransactions implements Drainable {
   readonly #idle = new Map<string, Milliseconds>();
   /** For each message in progress, whether it continues or may begin a transaction. */
   readonly #running = new Set<() => boolean>();
+  #stepCount = 0;
 
   constructor(clock: Clock, drain: Drain) {
     this.#clock = clock;
@@ -45,15 +46,30 @@ export class OpenTransactions implements Drainable {
     }
   }
 
+  /** Must be called before a step, whose transaction is known to be open, in place of `serve`. */
+  beginStep(baton: string): void {
+    this.#idle.delete(baton);
+    this.#stepCount++;
+  }
+
+  endStep(): void {
+    this.#stepCount--;
+  }
+
   drain(): boolean {
     this.#forgetOld();
-    return this.#idle.size === 0 && !this.#running.values().some((isTransactional) => isTransactional());
+    return this.#idle.size === 0 && this.#stepCount === 0 &&
+      !this.#running.values().some((isTransactional) => isTransactional());
   }
 
   #remember(response: Json): void {
     const head = response.slice(0, 2).map((part) => part.slice(0, RESPONSE_HEAD_BYTES));
     const baton = batonOf(head.every((part) => typeof part === "string") ? head.join("") : joinJson(head));
-    if (baton === undefined || !hasTransaction(baton)) return;
+    if (baton !== undefined && hasTransaction(baton)) this.addIdle(baton);
+  }
+
+  /** Records a transaction that waits for its next request. */
+  addIdle(baton: string): void {
     this.#idle.set(baton, this.#clock.nowMs());
     this.#forgetOld();
   }

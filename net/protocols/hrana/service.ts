@@ -1,3 +1,4 @@
+import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -23,9 +24,11 @@ import { GuardedSession } from "./guarded_session.ts";
 import { ForwardedStream } from "./forwarded_stream.ts";
 import { revivedState, StreamLost } from "./lost_streams.ts";
 import type { StreamState } from "./stream_state.ts";
-import { streamExpired, StreamTable } from "./stream_table.ts";
+import type { Step } from "./steps.ts";
+import { streamExpired, StreamTable, type TakenStream } from "./stream_table.ts";
 import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 import { Drain } from "../../server/waits/drain.ts";
+import { pipelineResponse, streamFields } from "./responses.ts";
 import { RowCursors } from "./row_cursors.ts";
 import { OpenTransactions } from "./open_transactions.ts";
 
@@ -149,6 +152,32 @@ export class HranaService {
       return await this.#natives.serve(http, switchOwnerOf(message, kind), baton, respond);
     }
     return await this.#tracked(message, () => this.#routeOrRevive(message, signal));
+  }
+
+  /**
+   * Runs a step without routing it, which it does not need if this node is the leader and holds its transaction.
+   * @returns undefined if the caller must use `handle`
+   */
+  runStep(
+    step: Step,
+    database: string,
+    principal: Principal,
+    signal: CancelSignal,
+  ): MaybePromise<Json> | undefined {
+    if (this.#fleet !== undefined || !this.#node.runsHere("write")) return undefined;
+    const taken = this.#streams.takeTransaction(step.baton, ownerOf({ principal }), database);
+    if (taken === undefined) return undefined;
+    const { stream } = taken;
+    stream.beginRequest(principal.user, principal.credential);
+    const respond = (result: Json): MaybePromise<Json> => {
+      this.#transactions.endStep();
+      return andThen(this.#keep({ kind: "pipeline", database }, taken, signal), (next) => {
+        if (next !== undefined && stream.transaction.isBegun) this.#transactions.addIdle(next);
+        return pipelineResponse(streamFields(stream, next), result);
+      });
+    };
+    this.#transactions.beginStep(step.baton);
+    return andThen(stream.runStep(step, signal), respond);
   }
 
   #tracked(message: HranaMessage, respond: () => Promise<Json>): Promise<Json> {
@@ -300,7 +329,7 @@ export class HranaService {
             for (const result of await stream.handle(request, signal, later)) results.push(result);
             requireNoRedirection(message, stream);
           }
-          return ["{", ...await tail(), ',"results":[', ...results, "]}"];
+          return pipelineResponse(await tail(), results);
         });
       }
       case "cursor": {
@@ -309,7 +338,7 @@ export class HranaService {
         return await this.#onStream(message, baton, signal, async (stream, tail) => {
           const entries = await stream.cursor(batch, signal);
           requireNoRedirection(message, stream);
-          return ["{", ...await tail(), "}\n", ...entries];
+          return ["{", await tail(), "}\n", ...entries];
         });
       }
       case "execute":
@@ -339,19 +368,18 @@ export class HranaService {
     message: HranaMessage,
     baton: string | undefined,
     signal: CancelSignal,
-    work: (stream: Stream, tail: () => Promise<Json>) => Promise<Json>,
+    work: (stream: Stream, tail: () => MaybePromise<string>) => Promise<Json>,
   ): Promise<Json> {
     const [node, owner] = [this.#node, ownerOf(message)];
     const changeIndex = (): LogIndex => node.changeIndex(message.database);
-    const revives = node.supports("revived_streams");
-    const mayMove = message.fleet !== undefined && node.supports("moved_empty_transactions");
     // A former leader gives the stream up, so that the request revives it on the new leader.
-    if (baton !== undefined && revives && this.#needsLeader(requestsOf(message))) {
+    if (baton !== undefined && this.#needsLeader(requestsOf(message)) && node.supports("revived_streams")) {
       this.#streams.releaseIdle(baton, owner);
     }
-    const { stream, sequence } = baton === undefined
-      ? { stream: this.#open(message), sequence: 0 }
+    const taken = baton === undefined
+      ? { stream: this.#open(message), sequence: 0, owner }
       : this.#streams.take(baton, owner);
+    const { stream } = taken;
     stream.beginRequest(message.principal?.user, message.principal?.credential);
     try {
       if (message.fleet === "foreign_baton" && message.revived?.transaction?.isEmpty === true) {
@@ -366,32 +394,33 @@ export class HranaService {
           signal,
         );
       }
-      return await work(stream, async () => {
-        // A disconnected client will never receive the baton, so close the stream now.
-        if (signal.aborted) await stream.close();
-        const next = stream.isClosed ? null : this.#streams.keep(
-          stream,
-          sequence,
-          owner,
-          revives ? stream.save(changeIndex, mayMove) : undefined,
-          message.kind === "cursor",
-        );
-        const { committedIndex } = stream;
-        // walraft's client uses this log index to get read-your-writes consistency on any node.
-        const index = committedIndex === undefined ? "" : `,"index":${committedIndex}`;
-        const [{ native }, setting] = [message, stream.takeForeignKeys()];
-        const reported = native && setting ? `,"foreign_keys":"${setting}"` : "";
-        const { commitKind } = stream.transaction;
-        const commit = commitKind === undefined ? "" : `,"commit":"${commitKind}"`;
-        // The node that forwards a WebSocket's requests stops those that it has queued.
-        const canceled = stream.wasCanceled ? ',"canceled":true' : "";
-        return [`"baton":${JSON.stringify(next)},"base_url":null${reported}${index}${commit}${canceled}`];
-      });
+      return await work(
+        stream,
+        () =>
+          andThen(this.#keep(message, taken, signal), (next) => streamFields(stream, next, message.native)),
+      );
     } catch (error) {
       if (baton !== undefined && error === stream.redirection) this.#streams.markUnused(baton, owner);
       await stream.close();
       throw error;
     }
+  }
+
+  /** Keeps the stream for its next request. Returns the baton, unless the stream is closed. */
+  #keep(
+    { kind, database, fleet }: Pick<HranaMessage, "kind" | "database" | "fleet">,
+    { stream, sequence, owner }: TakenStream,
+    signal: CancelSignal,
+  ): MaybePromise<string | undefined> {
+    // A disconnected client will never receive the baton, so close the stream now.
+    if (signal.aborted) return stream.close().then(() => undefined);
+    if (stream.isClosed) return undefined;
+    const node = this.#node;
+    const mayMove = fleet !== undefined && node.supports("moved_empty_transactions");
+    const state = node.supports("revived_streams")
+      ? stream.save(() => node.changeIndex(database), mayMove)
+      : undefined;
+    return this.#streams.keep(stream, sequence, owner, state, kind === "cursor");
   }
 
   #open(

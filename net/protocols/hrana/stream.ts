@@ -1,3 +1,4 @@
+import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { LogIndex } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -20,6 +21,7 @@ import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
 import { encodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
 import type { RowCursors } from "./row_cursors.ts";
+import type { Step } from "./steps.ts";
 import { StoredSql } from "./stored_sql.ts";
 import type { Batch, Condition, Stmt, StreamRequest, Value } from "./messages.ts";
 
@@ -106,6 +108,10 @@ export class Stream {
     const { isOpen, commitKind } = this.#session.transaction;
     // A baton does not carry a transaction's idempotency key.
     return this.#hasJustBegun && isOpen && commitKind === undefined;
+  }
+
+  get database(): string {
+    return this.#session.database;
   }
 
   /** See `Session.committedIndex`. */
@@ -263,9 +269,17 @@ export class Stream {
   /** @throws NodeError */
   async execute(stmt: Stmt, signal: CancelSignal): Promise<Json> {
     if (stmt.stream_rows === true && this.#mayStream(stmt)) return await this.#streamRows(stmt, signal);
-    const fields = await this.#run(stmt, signal);
-    const rows = (stmt.want_rows ?? true) && hasRows(fields) ? fields.bytes : '"cols":[],"rows":[]';
-    return ["{", rows, `,${outcomeOf(fields)}}`];
+    return resultOf(await this.#run(stmt, signal), stmt.want_rows ?? true);
+  }
+
+  /** Returns what `handle` would for the step's batch, but synchronously if the statement ran inline. */
+  runStep({ statement, args }: Step, signal: CancelSignal): MaybePromise<Json> {
+    const head = '{"type":"ok","response":{"type":"batch","result":{"step_results":[';
+    return attempt(
+      () => this.#runCounted(statement, args.map(toParameter), signal),
+      (fields): Json => [head, ...resultOf(fields, true), '],"step_errors":[null]}}}'],
+      (error) => [head, `null],"step_errors":[${JSON.stringify(toHranaError(error))}]}}}`],
+    );
   }
 
   /** Only a query on a snapshot can be spooled. The client also accepts an ordinary result. */
@@ -403,24 +417,38 @@ export class Stream {
   async #run(stmt: Stmt, signal: CancelSignal, format?: string, isSpooled?: boolean): Promise<EncodedFields> {
     this.#requireFreeSpace();
     const statement = onlyStatement(this.#textOf(stmt));
-    const fields = await this.#runStatement(statement, parametersOf(stmt), signal, format, isSpooled) ??
-      NOTHING;
-    const bytes = this.responseBytes + fields.bytes.length;
-    // Only the result of a read can be rejected. A write has already taken effect, so its result must be
-    // returned.
-    const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
-    if (rejection !== undefined) throw rejection;
-    this.responseBytes = bytes;
-    return fields;
+    return await this.#runCounted(statement, parametersOf(stmt), signal, format, isSpooled);
   }
 
-  async #runStatement(
+  /** Adds the size of the result to `responseBytes`. */
+  #runCounted(
     statement: StatementText,
     parameters: SqlParameters,
     signal: CancelSignal,
     format?: string,
     isSpooled?: boolean,
-  ): Promise<EncodedFields | undefined> {
+  ): MaybePromise<EncodedFields> {
+    return andThen(
+      this.#runStatement(statement, parameters, signal, format, isSpooled),
+      (fields = NOTHING) => {
+        const bytes = this.responseBytes + fields.bytes.length;
+        // Only the result of a read can be rejected. A write has already taken effect, so its result must be
+        // returned.
+        const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
+        if (rejection !== undefined) throw rejection;
+        this.responseBytes = bytes;
+        return fields;
+      },
+    );
+  }
+
+  #runStatement(
+    statement: StatementText,
+    parameters: SqlParameters,
+    signal: CancelSignal,
+    format?: string,
+    isSpooled?: boolean,
+  ): MaybePromise<EncodedFields | undefined> {
     const later = this.#laterStatements;
     this.#laterStatements = undefined;
     const options = {
@@ -435,18 +463,17 @@ export class Stream {
     this.#isRepeatable &&= !commits;
     this.#hasJustBegun = statement.kind === "begin" && this.#session.isAutocommit &&
       !this.#session.foreignKeys.defersNext && PLAIN_BEGIN.test(statement.text);
-    try {
-      const fields = await this.#session.run(statement, parameters, signal, options);
+    return attempt(() => this.#session.run(statement, parameters, signal, options), (fields) => {
       this.#hasCommitted ||= commits && this.#session.isAutocommit;
       return fields;
-    } catch (cause) {
+    }, async (cause) => {
       const error = this.#hasCommitted ? afterCommits(cause) : cause;
       if (isFenced(error)) [this.#fenced, this.#isRepeatable] = [error, wasRepeatable];
       this.wasCanceled ||= error instanceof NodeError && error.code === "cancelled";
       throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"
         ? withPrimaryCode(error)
         : error;
-    }
+    });
   }
 
   /**
@@ -545,6 +572,11 @@ const NOTHING: EncodedFields = { format: "hrana", count: 0, bytes: new Uint8Arra
 
 function hasRows({ bytes }: EncodedFields): boolean {
   return bytes.length > 0;
+}
+
+function resultOf(fields: EncodedFields, wantsRows: boolean): Json {
+  const rows = wantsRows && hasRows(fields) ? fields.bytes : '"cols":[],"rows":[]';
+  return ["{", rows, `,${outcomeOf(fields)}}`];
 }
 
 function outcomeOf({ outcome }: EncodedFields): string {

@@ -10,10 +10,14 @@ const KEY_BYTES = 32;
 /** The number of closed streams whose batons can still be used for a write. Each ID takes about 40 bytes. */
 const RELEASED_MAX = 16 * LIMITS.hranaStreamsMax;
 
-interface Waiting {
+export interface TakenStream {
   readonly stream: Stream;
+  /** See `Baton.sequence`. */
   readonly sequence: number;
   readonly owner: string;
+}
+
+interface Waiting extends TakenStream {
   /** The baton that resumes an HTTP stream. */
   readonly baton?: string;
   readonly expiresMs: Milliseconds;
@@ -124,14 +128,23 @@ export class StreamTable {
    * @throws NodeError if the baton was already used, has expired, belongs to another client or predates a
    * restart
    */
-  take(text: string, owner: string): { readonly stream: Stream; readonly sequence: number } {
+  take(text: string, owner: string): TakenStream {
     const baton = this.#verify(text, owner);
     const waiting = baton === undefined ? undefined : this.#waiting.get(baton.stream);
     if (baton === undefined || waiting === undefined) {
       throw streamExpired(baton !== undefined && !this.#released.delete(baton.stream));
     }
     this.#waiting.delete(baton.stream);
-    return { stream: waiting.stream, sequence: waiting.sequence + 1 };
+    return { stream: waiting.stream, sequence: waiting.sequence + 1, owner };
+  }
+
+  /** Like `take`, but changes nothing and returns undefined unless the stream has a transaction on `database`. */
+  takeTransaction(text: string, owner: string, database: string): TakenStream | undefined {
+    const baton = this.#verify(text, owner);
+    const waiting = baton && this.#waiting.get(baton.stream);
+    if (waiting?.stream.isInTransaction !== true || waiting.stream.database !== database) return undefined;
+    this.#waiting.delete(baton!.stream);
+    return { stream: waiting.stream, sequence: waiting.sequence + 1, owner };
   }
 
   /** A baton that returns unchanged from its owner needs no second signature. */

@@ -22,7 +22,11 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * @throws NodeError body_too_large for more than `requestValuesMax` values
  */
 export function decodeJsonBody(bytes: Uint8Array): unknown {
-  const text = decodeUtf8(bytes);
+  return decodeJsonText(decodeUtf8(bytes));
+}
+
+/** Like `decodeJsonBody`, for a part of a body. */
+export function decodeJsonText(text: string): unknown {
   const plain = parsePlain(text);
   if (plain !== undefined) return plain;
   const reader = new JsonReader(text, new ValueBudget());

@@ -100,7 +100,7 @@ export interface AppOptions {
 
 interface ExtensionMatch {
   readonly extension: Pick<HttpExtension, "name">;
-  readonly response: Promise<HttpResponse>;
+  readonly response: MaybePromise<HttpResponse>;
 }
 
 type Admitted = ClientMatch | ExtensionMatch;

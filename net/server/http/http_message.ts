@@ -140,7 +140,7 @@ export interface HttpExtension {
    *
    * @param space the memory budget for reading the request body
    */
-  serve(request: HttpRequest, principal: Principal, space: BodySpace): Promise<HttpResponse> | undefined;
+  serve(request: HttpRequest, principal: Principal, space: BodySpace): MaybePromise<HttpResponse> | undefined;
   /**
    * Like `serve`, but for a WebSocket upgrade. A WebSocket client sends its token in its first message.
    * @param admit rejects with a NodeError if the token is invalid or missing

@@ -199,6 +199,10 @@ export class Session {
     return !this.holdsLock && (this.transaction.isOpen || !this.transaction.isBegun);
   }
 
+  get database(): string {
+    return this.#database;
+  }
+
   /** The isolation of the latest transaction. */
   get isolation(): Isolation {
     return this.#isolation;

@@ -15,6 +15,7 @@ const SCHEMA = [
   "CREATE INDEX entry_account ON entry (account)",
 ];
 const SELECT = "SELECT id, name, email, balance FROM account";
+const INSERT = "INSERT INTO entry (account, note) VALUES (?, ?)";
 const UPDATE = "UPDATE account SET balance = balance + ? WHERE id = ?";
 
 /** How often a transaction's callback ran again in the current round. */
@@ -33,14 +34,22 @@ const WORKLOADS = {
   read: async (db, id) => (await db.query(`${SELECT} WHERE id = ?`, [id])).rows[0].id === id,
   rows: async (db, id) =>
     (await db.query(`${SELECT} WHERE id >= ? ORDER BY id LIMIT 1000`, [id])).rows[999].id === id + 999,
-  insert: async (db, id) =>
-    (await db.execute("INSERT INTO entry (account, note) VALUES (?, ?)", [id, "A note"])).changes === 1,
+  insert: async (db, id) => (await db.execute(INSERT, [id, "A note"])).changes === 1,
   transaction: (db, id) =>
     db.transaction(countingReruns(async (tx) => {
       await tx.execute(UPDATE, [-1, id]);
       await tx.execute(UPDATE, [1, id + 500]);
       return await WORKLOADS.insert(tx, id) && await WORKLOADS.read(tx, id);
     })),
+  async batch(db, id) {
+    const { results } = await db.batch([
+      { sql: UPDATE, params: [-1, id] },
+      { sql: UPDATE, params: [1, id + 500] },
+      { sql: INSERT, params: [id, "A note"] },
+      { sql: `${SELECT} WHERE id = ?`, params: [id] },
+    ]);
+    return results[3].rows[0].id === id;
+  },
   checkout,
   "checkout-trigger": (db, id) => checkout(db, id, { hasTrigger: true }),
   "checkout-pauses": (db, id) => checkout(db, id, { pauseMs: 1 }),
@@ -65,6 +74,7 @@ const DRIVERS = {
       query: (text, params) => db.query(text, params),
       execute: (text, params) => db.execute(text, params),
       transaction: (work) => db.transaction(work),
+      batch: (statements) => db.batch(statements),
       kyselyTransaction: (work) => transactionWithReruns(kysely, countingReruns(work)),
     };
   },
@@ -93,6 +103,13 @@ const DRIVERS = {
       query: async (text, params = []) => ({ rows: await sql(templateOf(text), ...params) }),
       execute: async (text, params) => ({ changes: (await sql(templateOf(text), ...params)).count }),
       transaction: (work) => sql.begin((tx) => work(adapt(tx))),
+      // postgres.js pipelines the statements if the callback returns them as an array.
+      async batch(statements) {
+        const all = await sql.begin((tx) =>
+          statements.map((each) => tx(templateOf(each.sql), ...each.params))
+        );
+        return { results: all.map((rows) => ({ rows })) };
+      },
     });
     const sql = postgres(url);
     for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));

@@ -30,13 +30,14 @@ const LOADS = [
     ["read", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
   ),
   ...["", "-pauses", "-delay", "-trigger"].map((variant) => ({ workload: `checkout${variant}`, calls: 64 })),
+  { workload: "batch", calls: 64 },
 ];
 /** The workloads of each driver. */
 const DRIVERS = {
   client: /./,
   tls: /^(?!checkout-)/,
   concurrent: /^(?:transaction|checkout)/,
-  mysql2: /^(?!checkout)/,
+  mysql2: /^(?!checkout|batch)/,
 } as const;
 
 interface Server {

@@ -20,7 +20,7 @@ export class SelectionError extends Error {}
 
 /**
  * Returns the test files to run. Without a tier, this is the first tier, or else the given files and every
- * `x_test.ts` in the given directories that CI runs. The full tier includes CI's files.
+ * `x_test.ts` in the given directories that CI runs. The extended tier includes CI's files.
  * @param all the path of every file in the repository
  */
 export function selectFiles(
@@ -35,9 +35,9 @@ export function selectFiles(
   }
   const isWanted = (file: string): boolean => {
     const own = placementOf(file)?.tier;
-    if (tier !== undefined) return own === tier || (tier === "full" && own === "ci");
+    if (tier !== undefined) return own === tier || (tier === "extended" && own === "ci");
     if (paths.length === 0) return own === "first";
-    return paths.includes(file) || (own !== "full" && file.endsWith("_test.ts"));
+    return paths.includes(file) || (own !== "extended" && file.endsWith("_test.ts"));
   };
   const wanted = tests.filter(isWanted);
   const isIn = (file: string, path: string): boolean => path === "" || `${file}/`.startsWith(`${path}/`);

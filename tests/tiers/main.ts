@@ -82,7 +82,7 @@ const SELECTING = ["tier", "since", "rotation", "filter"];
 const command = new Command("deno task test")
   .description("Runs the first tier of tests, or the tests in the given files and directories.")
   .argument("[paths...]")
-  .addOption(new Option("--tier <name>", "run this tier; full includes ci, but not first").choices(TIERS))
+  .addOption(new Option("--tier <name>", "run this tier; extended includes ci, but not first").choices(TIERS))
   .addOption(
     new Option("--since <commit>", "run the CI tier's tests for the changes since a commit").conflicts(
       "tier",

@@ -89,7 +89,7 @@ export function testsForChange(
 
 /** Every file outside the first tier once, and a rolling upgrade from each release. */
 export function releaseJobs(all: readonly string[], rotation: string): Job[] {
-  const files = selectFiles(all, [], "full").filter((file) => file !== ROLLING_UPGRADE);
+  const files = selectFiles(all, [], "extended").filter((file) => file !== ROLLING_UPGRADE);
   return [...jobsOf(files, rotation), ...wholeJobsOf(ROLLING_UPGRADE)];
 }
 

@@ -43,7 +43,7 @@ Deno.test("a selection names only the programs that its tests need, and .ci/inst
 
 Deno.test("the release check has every file outside the first tier, and upgrades without a rotation", () => {
   const jobs = releaseJobs(all, "e607fefe");
-  deepStrictEqual(new Set(jobs.flatMap((job) => job.files)), new Set(selectFiles(all, [], "full")));
+  deepStrictEqual(new Set(jobs.flatMap((job) => job.files)), new Set(selectFiles(all, [], "extended")));
   const upgrades = jobs.filter((job) => job.files.includes(ROLLING_UPGRADE));
   deepStrictEqual(
     upgrades.map(({ environment }) => [environment.TEST_ROTATION, environment.TEST_PART]),

@@ -1,7 +1,7 @@
 /** Assigns every test file to a tier. `tests/README.md` describes the tiers. */
 import { SLOW_FILES } from "./recorded_times.ts";
 
-export const TIERS = ["first", "ci", "full"] as const;
+export const TIERS = ["first", "ci", "extended"] as const;
 export type Tier = typeof TIERS[number];
 
 export const OTHER_TIERS: string = "The first tier omits the slower tests. To run them:\n" +
@@ -36,7 +36,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/build\/(drizzle_1|typed_queries)_test\.ts$/, CI_SHARING],
   [/^tests\/cluster\/(export_load|jobs_command|tables)_test\.ts$/, CI_SHARING],
   [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],
-  [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "full", runs: "alone" }],
+  [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "extended", runs: "alone" }],
   [
     /^tests\/(archive|build|clients|cluster|embedded|grpsqlite|isolation|mount|mysql\/differential)\/.*_test\.ts$/,
     CI,

@@ -10,8 +10,8 @@ import { isPlacedByCost, isTestFile, SERVING_FILES } from "./tiers.ts";
 const files = await repositoryFiles();
 const all = [...files.keys()];
 
-Deno.test("the first and the full tier together run every test file once", () => {
-  const jobs = (["first", "full"] as const).flatMap((tier) =>
+Deno.test("the first and the extended tier together run every test file once", () => {
+  const jobs = (["first", "extended"] as const).flatMap((tier) =>
     scheduled(jobsOf(selectFiles(all, [], tier)), 3)
   );
   deepStrictEqual(

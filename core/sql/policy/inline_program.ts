@@ -1,5 +1,6 @@
 import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { SqlSession } from "../sql_session.ts";
+import { areJsonCallsShort, JSON_FUNCTIONS } from "./inline_json.ts";
 
 /**
  * The maximum SQL length and compiled program length of a statement that runs inline (on the main thread).
@@ -44,10 +45,6 @@ const INLINE_FUNCTIONS = words(`
   current_timestamp current_date current_time date time datetime julianday unixepoch abs sign round random typeof
   lower upper
 `);
-/** These functions parse or copy each argument once, which can take a few hundred microseconds for the largest. */
-const JSON_FUNCTIONS = words("json json_valid json_extract -> ->> json_object json_array");
-/** The guard runs only between the iterations of a loop, so the calls in one iteration need a limit. */
-const JSON_CALLS_MAX = 8;
 const AGGREGATE_OPERATIONS = words("AggStep AggStep1 AggFinal AggValue");
 /** Aggregates that only add or compare. */
 const INLINE_AGGREGATES = words("count sum total avg min max");
@@ -89,7 +86,8 @@ function hasOnlyInlineOperations(session: SqlSession, statement: SqlWithOptions)
     if (facts.changedTables.some((table) => table.startsWith("sqlite_stat"))) return false;
     // MySQL's rules can change a statement's triggers, and a setting that recompiles every statement.
     const programsMax = statement.options?.hasMysqlRules ? 1 : Infinity;
-    let [programs, jsonCalls] = [0, 0];
+    const jsonCalls: string[] = [];
+    let programs = 0;
     for (let length = 1; engine.step(); length++) {
       const opcode = TEXT.decode(engine.columnText(OPCODE_COLUMN));
       // For a function, the operand is its name and its argument count in parentheses.
@@ -98,11 +96,11 @@ function hasOnlyInlineOperations(session: SqlSession, statement: SqlWithOptions)
       if (engine.columnInteger(ADDRESS_COLUMN) === 0) programs++;
       // `isRecursive` cannot see into those programs. Every recursive query has this operation.
       if (programs > 1 && opcode === "OpenPseudo") return false;
-      if (FUNCTION_OPERATIONS.has(opcode) && JSON_FUNCTIONS.has(name)) jsonCalls++;
+      if (FUNCTION_OPERATIONS.has(opcode) && JSON_FUNCTIONS.has(name)) jsonCalls.push(name);
       else if (!isInlineOperation(session, opcode, name)) return false;
-      if (length > PROGRAM_LENGTH_MAX || programs > programsMax || jsonCalls > JSON_CALLS_MAX) return false;
+      if (length > PROGRAM_LENGTH_MAX || programs > programsMax) return false;
     }
-    return true;
+    return areJsonCallsShort(session, statement.sql, jsonCalls);
   });
 }
 

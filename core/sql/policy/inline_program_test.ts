@@ -31,7 +31,7 @@ const SHORT = [
   "SELECT v FROM p JOIN u ON u.id = p.u JOIN w ON w.k = p.title WHERE p.id = ?",
   "SELECT datetime('now'), date(?), unixepoch(created), abs(u), round(created, 2), typeof(title), random() FROM p WHERE id = ?",
   "SELECT upper(name) FROM u WHERE name = lower(?)",
-  "SELECT json_extract(name, '$.a'), name -> 'a', name ->> 'a', json_object('a', json(?)) FROM u WHERE id = ?",
+  "SELECT json_extract(coalesce(name, age, 1), '$.a'), name -> 'a', name ->> 'a', json_object('a', json(?)) FROM u WHERE id = ?",
   "SELECT 1",
 ];
 
@@ -42,6 +42,7 @@ const LONG = [
   "SELECT COUNT(*) FROM p",
   "SELECT strftime(?, 'now')",
   "SELECT changes()",
+  "SELECT [JSON_EXTRACT] /* two paths */ (coalesce(name, 1), '$.a', '$.b') FROM u WHERE id = ?",
   "SELECT json_patch(name, ?) FROM u WHERE id = ?",
   `SELECT ${Array(9).fill("json(name)")} FROM u WHERE id = ?`,
   "WITH RECURSIVE r (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r LIMIT 5) SELECT max(i) FROM r",
@@ -153,6 +154,14 @@ Deno.test("WriterSession does not inline a write that is fast only with foreign 
     database.execute(sql, [], { client });
     strictEqual(database.writer.canRunInline({ sql }), false);
   }
+});
+
+Deno.test("a view that extracts several JSON paths in one call does not run inline", async () => {
+  const database = await SqlDatabase.open();
+  database.execute("CREATE VIEW paths AS SELECT Json_Extract('[]', '$[0]', '$[1]')");
+  const reader = await database.openReader();
+  strictEqual(isShortQuery(reader, "SELECT * FROM paths", database.pages.tip), false);
+  strictEqual(isShortQuery(reader, "SELECT '[]' ->> 0", database.pages.tip), true);
 });
 
 Deno.test("a statement does not run inline if its program or the schema is large", async () => {

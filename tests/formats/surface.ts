@@ -1,6 +1,6 @@
 /**
  * Extracts a version's public interface: options, exports, the HTTP API, metrics, events, dot commands and
- * dqlite requests. `surface/COMMIT.json` records it for each release, and `surface_test.ts` checks the
+ * dqlite requests. `surface/` records it for each release, and `surface_test.ts` checks the
  * current version against those files.
  *
  * To record a release: `deno run -A tests/formats/surface.ts COMMIT`
@@ -11,6 +11,7 @@ import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { extractRelease } from "../cluster/older_program.ts";
 import { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import type { Schema } from "./openapi_cover.ts";
+import { writeSurfaceText } from "./surface_files.ts";
 
 export interface Surface {
   readonly commit: string;
@@ -174,8 +175,5 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
 if (import.meta.main) {
   const [commit = fail("Specify the release's full commit hash")] = Deno.args;
   const { directory } = await extractRelease(commit);
-  const text = JSON.stringify(await readSurface(`${directory}/`, commit), undefined, 1);
-  const path = new URL(`surface/${commit.slice(0, 7)}.json`, import.meta.url);
-  await Deno.mkdir(new URL("surface", import.meta.url), { recursive: true });
-  await Deno.writeTextFile(path, `${text}\n`);
+  writeSurfaceText(commit, `${JSON.stringify(await readSurface(`${directory}/`, commit), undefined, 2)}\n`);
 }

@@ -3,13 +3,11 @@ import { deepEqual, ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { openapiLosses } from "./openapi_cover.ts";
 import { type Option, readSurface, type Surface } from "./surface.ts";
+import { readSurfaceTexts } from "./surface_files.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
-const releases: Surface[] = [];
-for (const { name } of Deno.readDirSync(new URL("surface/", import.meta.url))) {
-  releases.push(JSON.parse(Deno.readTextFileSync(new URL(`surface/${name}`, import.meta.url))));
-}
+const releases: Surface[] = readSurfaceTexts().map((text) => JSON.parse(text));
 
 /** Returns the names that are missing from `now`. */
 const lost = (then: readonly string[], now: readonly string[]) => then.filter((name) => !now.includes(name));

@@ -105,7 +105,7 @@ function longestFirst(jobs: readonly Job[]): Job[] {
 }
 
 /** Divides the jobs into groups that take about the same time. */
-function balanced(jobs: readonly Job[], count: number): Job[][] {
+export function balanced(jobs: readonly Job[], count: number): Job[][] {
   const groups = Array.from({ length: count }, () => ({ seconds: 0, jobs: [] as Job[] }));
   for (const job of longestFirst(jobs)) {
     const shortest = groups.reduce((a, b) => b.seconds < a.seconds ? b : a);

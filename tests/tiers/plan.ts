@@ -5,8 +5,17 @@ import { fileURLToPath } from "node:url";
 import { rotating } from "../support/rotation.ts";
 import type { RepositoryFiles } from "../tidy/repository_files.ts";
 import { testsFor } from "./changed_tests.ts";
-import { type Job, jobsOf, selectFiles, SelectionError, servingJobOf, wholeJobsOf } from "./jobs.ts";
+import {
+  balanced,
+  type Job,
+  jobsOf,
+  selectFiles,
+  SelectionError,
+  servingJobOf,
+  wholeJobsOf,
+} from "./jobs.ts";
 import { PassedJobs, treeHashes } from "./passed_jobs.ts";
+import { recordedCost } from "./recorded_times.ts";
 import { TestCode } from "./test_code.ts";
 import {
   CORE_FILES,
@@ -73,8 +82,13 @@ export function planOf(selection: Selection, files: RepositoryFiles): Plan {
 }
 
 function inTurn(tests: readonly string[], rotation: string): string[] {
-  const [own] = rotating("turns", TAKING_TURNS, 1, rotation);
-  const waiting = TAKING_TURNS.filter((group) => group !== own).flat();
+  const costly = jobsOf(tests).filter(({ name, runs }) =>
+    (runs === "alone" || runs === "sharing") && !CORE_FILES.includes(name) && tests.includes(name) &&
+    (recordedCost(name)?.cpuSeconds ?? 0) >= TAKING_TURNS.cpuSecondsMin
+  );
+  const groups = balanced(costly, TAKING_TURNS.groups);
+  const [own] = rotating("turns", groups, 1, rotation);
+  const waiting = groups.filter((group) => group !== own).flat().map(({ name }) => name);
   return tests.filter((test) => !waiting.includes(test));
 }
 

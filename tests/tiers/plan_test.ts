@@ -66,14 +66,19 @@ Deno.test("planOf() rejects paths for a run that must be complete", () => {
   throws(() => planOf({ paths: ["core"], soak: true }, files), /remove the paths/);
 });
 
-Deno.test("only the listed files take turns, and each group gets its turn", () => {
+Deno.test("only costly process tests take turns, and each gets its turn", () => {
   const omissions = Array.from(
     { length: 12 },
-    (_, hash) => planOf({ paths: [], tier: "ci", rotation: `${hash}` }, files).omitted.toSorted().join(),
+    (_, hash) => planOf({ paths: [], tier: "ci", rotation: `${hash}` }, files).omitted,
   );
-  const expected = TAKING_TURNS.map((own) =>
-    TAKING_TURNS.filter((group) => group !== own).flat().sort().join()
-  );
-  deepStrictEqual(new Set(omissions), new Set(expected));
+  deepStrictEqual(new Set(omissions.map(String)).size, TAKING_TURNS.groups);
+  deepStrictEqual(ci.filter((file) => omissions.every((omitted) => omitted.includes(file))), []);
+  const always = [
+    ...CORE_FILES,
+    "tests/sim/sim_soak.ts",
+    "core/node/corruption_test.ts",
+    "tests/cluster/line_test.ts",
+  ];
+  deepStrictEqual(always.filter((file) => omissions.flat().includes(file)), []);
   deepStrictEqual(planOf({ paths: [], tier: "ci" }, files).omitted, []);
 });

@@ -1,6 +1,6 @@
 /**
  * The recorded costs. `cpu_times.json` has the CPU time of the in-process files whose cost decides their tier.
- * `job_times.json` has the elapsed and CPU time of all the others, which decide only the order of jobs.
+ * `job_times.json` has the elapsed and CPU time of all the others, which decide their order and which take turns.
  */
 import type { Cost } from "./cpu_time.ts";
 import RECORDED from "./cpu_times.json" with { type: "json" };

@@ -78,35 +78,11 @@ export const CORE_FILES: readonly string[] = [
 ];
 
 /**
- * The costliest tests of third-party programs and benchmarks, in groups of similar cost. To stay within 45 minutes,
- * a rotating run of the whole CI tier includes one group. `--since` and the release check ignore the groups.
+ * To stay within 45 minutes, the process tests with at least this much recorded CPU time take turns, except for
+ * `CORE_FILES`. A rotating run of the whole CI tier includes one of their groups. `--since` and the release check
+ * ignore the groups.
  */
-export const TAKING_TURNS: readonly (readonly string[])[] = [
-  [
-    "tests/clients/console_test.ts",
-    "tests/clients/tutorial_test.ts",
-    "tests/dqlite/go_dqlite_test.ts",
-    "bench/smoke_soak.ts",
-    "tests/clients/rebuilds_test.ts",
-  ],
-  [
-    "tests/build/npm_install_test.ts",
-    "tests/build/containers/containers_soak.ts",
-    "tests/clients/embedded_replica_test.ts",
-    "tests/clients/fleet_test.ts",
-    "tests/mysql/differential/differential_test.ts",
-    "tests/mysql/differential/literal_reuse_test.ts",
-    "tests/clients/wordpress_test.ts",
-  ],
-  [
-    "tests/clients/teams_test.ts",
-    "tests/build/npm_versions_soak.ts",
-    "tests/clients/mysql_test.ts",
-    "tests/clients/restarts_test.ts",
-    "tests/grpsqlite/claim_test.ts",
-    "tests/grpsqlite/crash_soak.ts",
-  ],
-];
+export const TAKING_TURNS = { cpuSecondsMin: 10, groups: 3 } as const;
 
 /** The release check runs this file for every release. */
 export const ROLLING_UPGRADE = "tests/cluster/upgrade_rolling_test.ts";

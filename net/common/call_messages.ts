@@ -1,6 +1,6 @@
 /**
  * The messages of the call socket, which carries many concurrent HTTP requests on one WebSocket. For the format, see
- * docs/reference/call-socket.md.
+ * net/server/http/call_socket/README.md.
  */
 import { InvalidMessage } from "./websocket_frames.ts";
 

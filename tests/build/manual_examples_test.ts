@@ -1,5 +1,6 @@
 /** Runs the examples of the tutorial and the README as a new user would, with the installed package. */
-import { equal, ok } from "node:assert/strict";
+import { ok } from "node:assert/strict";
+import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { NewUser } from "./new_user.ts";
 import { sharedPackage } from "./shared_builds.ts";
@@ -17,7 +18,7 @@ async function commandsOf(path: string): Promise<string[]> {
 
 Deno.test(
   "the examples in getting-started.md, testing.md and README.md work",
-  { ignore: Deno.build.os !== "linux" },
+  { ignore: await lacksFuse() },
   async () => {
     await using user = await NewUser.create();
     const [prefix, project] = [`${user.directory}/global`, `${user.directory}/project`];
@@ -53,8 +54,9 @@ Deno.test(
 
     const notes = "1: Hello from the shell\n2: Hello from curl\n3: Hello from TypeScript\n";
     ok(printed.includes(notes), printed);
+    ok(/1234$/m.test(printed), printed);
     ok(printed.includes('"rows":[[42]]'), printed);
-    equal(printed.match(/Oslo/g)?.length, 2, printed);
+    ok(printed.includes("Oslo 709037"), printed);
     ok(/a note needs a body[^]*a note gets an ID/.test(printed), printed);
     await user.untilAlone();
   },

@@ -2,8 +2,11 @@ import { messageOf } from "../../core/base/thrown.ts";
 import type { MountDirectory } from "./mount_directory.ts";
 import type { UserOption } from "./mount_options.ts";
 import { findAccount, findGroup } from "./system/accounts.ts";
-import { libc, type RawText, toRaw } from "./system/libc.ts";
+import { Descriptor } from "./system/descriptor.ts";
+import { libc, type RawText, SystemError, toRaw } from "./system/libc.ts";
 import { HAS_OWN_TOOLS, SHELL, toolCommand } from "./system/tools.ts";
+
+const OUTPUTS = [new Descriptor(1), new Descriptor(2)];
 
 /** A program and the environment in which it starts. */
 export interface Launch {
@@ -16,7 +19,8 @@ export class CommandUser {
   readonly #uid: number;
   readonly #gid: number;
   readonly #groups: readonly number[];
-  readonly #home: RawText;
+  /** Replaces the environment's entries that describe root, as they do in a container or after `sudo`. */
+  readonly #replacements: ReadonlyMap<RawText, readonly RawText[]>;
 
   /** A number needs no account. Its default group is the same number, because root's group could read secrets. */
   constructor({ user, group }: UserOption) {
@@ -33,7 +37,11 @@ export class CommandUser {
     this.#uid = uid;
     this.#gid = gid;
     this.#groups = [gid, ...account?.groups.filter((each) => each !== account.gid && each !== gid) ?? []];
-    this.#home = account?.home || "/";
+    this.#replacements = new Map([
+      ["HOME=/root", [`HOME=${account?.home || "/"}`]],
+      ["USER=root", account ? [`USER=${account.name}`] : []],
+      ["LOGNAME=root", account ? [`LOGNAME=${account.name}`] : []],
+    ]);
   }
 
   /** Throws unless a program can be started as this user, so that a standby does not find out during a takeover. */
@@ -59,9 +67,23 @@ export class CommandUser {
     if (isEmpty && descriptor.status().uid === 0) descriptor.chown(this.#uid, this.#gid);
   }
 
+  /**
+   * Lets the user open `/dev/stdout` and `/dev/stderr` if they are anonymous pipes, as in a container. A file or a
+   * terminal outlives the command, and the input may be a script that root is running, so those keep their owner.
+   */
+  claimOutputPipes(): void {
+    for (const output of OUTPUTS) {
+      try {
+        if (output.readLink(output.path).toString().startsWith("pipe:")) output.chown(this.#uid, -1);
+      } catch (error) {
+        // SELinux may forbid the change. The command can still write to the descriptors that it inherits.
+        if (!(error instanceof SystemError)) throw error;
+      }
+    }
+  }
+
   wrap({ words, environment }: Launch): Launch {
-    // A container that runs as root gets root's home, which this user cannot use.
-    const own = environment.map((entry) => entry === "HOME=/root" ? `HOME=${this.#home}` : entry);
+    const own = environment.flatMap((entry) => this.#replacements.get(entry) ?? entry);
     // The image's libraries may not work in a copy of setpriv, so these variables are set after it has run.
     const loader = HAS_OWN_TOOLS ? own.filter((entry) => /^LD_(PRELOAD|AUDIT)=/.test(entry)) : [];
     const setLoader = loader.length === 0 ? [] : [toRaw(SHELL.replace(/sh$/, "busybox")), "env", ...loader];

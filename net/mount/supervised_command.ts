@@ -55,6 +55,7 @@ export class SupervisedCommand {
       const watchdog = await spawnInSession([toRaw(SHELL), "-c", WATCHDOG], { environment: [], input });
       const launch = { words: command.map(toRaw), environment: callerEnvironment() };
       const { words, environment } = user?.wrap(launch) ?? launch;
+      user?.claimOutputPipes();
       // A signal that a standby received would kill the starting command.
       discardUserSignal();
       const pid = await spawnInSession(words, { environment, directory: directory && toRaw(directory) });

@@ -7,6 +7,7 @@ const Field = { name: 0, id: 16, gid: 20, home: 32 } as const;
 const GROUPS_MAX = 65_536;
 
 export interface Account {
+  readonly name: RawText;
   readonly uid: number;
   readonly gid: number;
   readonly home: RawText;
@@ -22,7 +23,7 @@ export function findAccount(user: string | number): Account | undefined {
   const [name, home] = [textAt(view, Field.name), textAt(view, Field.home)];
   const groups = new Uint32Array(GROUPS_MAX);
   const count = libc.getgrouplist(cString(name), gid, groups, Int32Array.of(GROUPS_MAX));
-  return { uid, gid, home, groups: [...groups.subarray(0, Math.max(0, count))] };
+  return { name, uid, gid, home, groups: [...groups.subarray(0, Math.max(0, count))] };
 }
 
 export function findGroup(name: string): number | undefined {

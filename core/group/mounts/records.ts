@@ -24,7 +24,10 @@ export class Records {
     this.#reader = new SettingsReader(deps, {
       sql: SELECT_RECORDS,
       onFailed: ({ error }) => this.#failure = error,
-      use: (rows) => void (this.#rows = new Map(rows)),
+      use: (rows) => {
+        this.#rows = new Map(rows);
+        this.#failure = "";
+      },
     });
   }
 
@@ -40,7 +43,6 @@ export class Records {
 
   /** Resolves when the rows include every change that was published before the call. */
   async #read(): Promise<void> {
-    this.#failure = "";
     this.#reader.refresh();
     const { reading } = this.#reader;
     await reading;

@@ -119,7 +119,8 @@ Deno.test("no mount starts while the records cannot be read", async () => {
   pool.read = (view, query) =>
     query.sql === SELECT_RECORDS ? Promise.reject(new Error("no executor")) : read.call(pool, view, query);
   await rejects(visit(cluster, PLAIN), { code: "timeout", message: /mount records.*no executor/ });
-  await rejects(visit(cluster, PLAIN), { code: "timeout" });
+  // The reader is now pausing, and the error still gives the cause.
+  await rejects(visit(cluster, PLAIN), { code: "timeout", message: /no executor/ });
   pool.read = read;
   await cluster.advance(1_000, 50);
   await rejects(visit(cluster, PLAIN), RECORDED);

@@ -1,4 +1,4 @@
-/** The SQLite database that stores a mount's ordinary files. `docs/reference/mounted-files.md` describes it. */
+/** The SQLite database that stores a mount's ordinary files. `README.md` describes it. */
 import { Buffer } from "node:buffer";
 
 export const FILES_FORMAT = 1;

@@ -4,6 +4,7 @@ import { RELEASE_0_9, testReleases } from "../cluster/older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "../cluster/process_cluster.ts";
 import { ProcessFleet, QUICK_ELECTION } from "../cluster/process_fleet.ts";
 import { TOKEN, untilMetric } from "../cluster/serving_node.ts";
+import { TestAuthority } from "../support/certificates.ts";
 import { isNodeMissing, nodeProject, run } from "./node_project.ts";
 
 const ignore = await isNodeMissing("node");
@@ -45,7 +46,15 @@ Deno.test("the call socket on three nodes, of which one has a serving process", 
   for (const node of nodes) node.start();
   await cluster.ready();
   const urls = nodes.map(({ url }) => url);
-  const settings = JSON.stringify({ urls, token: TOKEN, processIds: nodes.map((node) => node.processId) });
+  using ca = await TestAuthority.create();
+  const tls = {
+    ca: ca.text,
+    proxy: await ca.sign("proxy"),
+    first: await ca.sign("first", "client"),
+    second: await ca.sign("second", "client"),
+  };
+  const processIds = nodes.map((node) => node.processId);
+  const settings = JSON.stringify({ urls, token: TOKEN, processIds, tls });
   await test.step("node", () => run(project, "node", "call_socket.mjs", settings, "with pauses"));
   await test.step({
     name: "node-newest",

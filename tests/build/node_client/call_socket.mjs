@@ -4,15 +4,17 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { execFile, execFileSync } from "node:child_process";
 import { channel } from "node:diagnostics_channel";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer as createHttpServer, request as httpRequest } from "node:http";
 import { connect as dial, createServer } from "node:net";
 import process from "node:process";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createServer as createTlsServer } from "node:tls";
 import { promisify } from "node:util";
 import { connect } from "walraft";
 
-const { urls, token, processIds } = JSON.parse(process.argv[2]);
+const { urls, token, processIds, tls } = JSON.parse(process.argv[2]);
 /** The cases that wait for timeouts run with only one version of Node.js. */
 const PAUSING = { skip: process.argv[3] === undefined };
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
@@ -245,6 +247,36 @@ test("a MockAgent gets HTTP, and a ProxyAgent gets the socket", async (context) 
   undici.setGlobalDispatcher(new undici.ProxyAgent(`http://127.0.0.1:${server.address().port}`));
   await reopen();
   match(tunneled, /walraft-calls1/);
+});
+
+test("the socket presents the client certificate of the current dispatcher", async (context) => {
+  const key = Symbol.for(`undici.globalDispatcher.${parseInt(process.versions.undici) > 7 ? 2 : 1}`);
+  const stock = globalThis[key];
+  context.after(() => globalThis[key] = stock);
+  const { ca } = tls;
+  const load = (name) => ({
+    ca,
+    cert: readFileSync(tls[name].certificate),
+    key: readFileSync(tls[name].key),
+  });
+  let recipient;
+  const server = createTlsServer({ ...load("proxy"), requestCert: true }, (client) => {
+    const name = client.getPeerCertificate().subject.CN;
+    const node = dial(new URL(urls[1]).port, "127.0.0.1").unref().on("error", () => {});
+    node.on("data", (chunk) => chunk.includes("marker") && (recipient = name));
+    client.unref().on("error", () => {}).pipe(node).pipe(client);
+  });
+  await once(server.unref().listen(0, "127.0.0.1"), "listening");
+  const url = `https://127.0.0.1:${server.address().port}`;
+  let opened;
+  for (const name of ["first", "second"]) {
+    globalThis[key] = new stock.constructor({ connect: load(name) });
+    opened = await openOnly(url, { attemptsMax: 1 });
+    await opened.db.query("SELECT 'marker'");
+    deepStrictEqual([recipient, opened.paths()], [name, ["socket"]]);
+  }
+  globalThis[key] = new stock.constructor({ connect: { ca } });
+  await rejects(opened.db.query("SELECT 1"));
 });
 
 test("a proxy that adds a forwarding header gets HTTP, unless the socket is forced", async (context) => {

@@ -50,9 +50,10 @@ export async function runTransaction<T>(
     const tx = new Transaction(stream, target);
     const startMs = runtime.nowMs();
     const isSuspect = (): boolean => stream.mayHoldLock && runtime.nowMs() - startMs > SUSPECT_AFTER_MS;
+    let hasFollowedWrite = false;
     const onBlockedWrite = (): void => {
       if (stream.onRequest !== undefined) return;
-      stream.onRequest = () => watch.hasAwaitedWrite = true;
+      stream.onRequest = () => hasFollowedWrite = true;
       runtime.startTimer(0, () => stream.onRequest = undefined);
     };
     const watch = { path, isSuspect, onBlockedWrite, hasAwaitedWrite: false };
@@ -71,7 +72,8 @@ export async function runTransaction<T>(
       // A key that the caller did not ask for must not prevent the commit.
       if (isCommitting && limitOf(error) === "idempotency_key_bytes") key = undefined;
       else if (!stream.isLost || signal.aborted) throw error;
-      if (watch.hasAwaitedWrite) throwIfDeadlock(error);
+      // On a slow cluster, a statement can follow an unrelated write by chance.
+      if (watch.hasAwaitedWrite || (hasFollowedWrite && isLockExpiry(stream.failure))) throwIfDeadlock(error);
       const plan = planRetry({ code: "no_leader", retry: "safe", namedNewLeader: false }, {
         repeatable: true,
         attempts,
@@ -92,9 +94,14 @@ function limitOf(error: unknown): string | undefined {
   return isWalraftError(error) ? error.details.limit?.name : undefined;
 }
 
+/** Whether the node took the write lock from the transaction, to let another write run. */
+function isLockExpiry(error: unknown): boolean {
+  return limitOf(error) === "transactionIdleMsMax" || limitOf(error) === "transactionMsMax";
+}
+
 function throwIfDeadlock(error: unknown): void {
   if (!isWalraftError(error) || error.retry !== "safe") throw error;
-  if (limitOf(error) !== "transactionIdleMsMax" && limitOf(error) !== "transactionMsMax") return;
+  if (!isLockExpiry(error)) return;
   const message = "Transaction rolled back: its callback waited for a write through db, which needed the " +
     "transaction's write lock; that write committed separately; use tx instead of db inside the callback";
   throw amended(error, { message, retry: "never", cause: error });

@@ -106,6 +106,11 @@ export class TransactionStream {
     return this.#isLost;
   }
 
+  /** The error that ended the transaction. A callback may throw another one in its place. */
+  get failure(): WalraftError | undefined {
+    return this.#failure;
+  }
+
   get mayHoldLock(): boolean {
     return this.#commitKind === "keyed" || this.#hasChanges;
   }
@@ -245,6 +250,13 @@ export class TransactionStream {
     this.#isLost ||= confirms && !isConfirmed;
   }
 
+  /** The response to an abandoned first request may have been in flight. Without its baton, the key names the stream. */
+  #closeWithoutBaton({ code, status }: WalraftError): void {
+    const isAbandoned = status === 0 && (code === "timeout" || code === "cancelled");
+    if (!isAbandoned || this.#options.key === undefined) return;
+    this.#request([], true, { timeoutMs: ROLLBACK_MS_MAX }).catch(() => {});
+  }
+
   /** @param isLast whether this request commits and closes the stream */
   async #send(request: Json, isLast: boolean, call: StreamCall): Promise<BatchResult> {
     const { runner, deadlineMs } = this.#options;
@@ -270,6 +282,7 @@ export class TransactionStream {
       // when its connection breaks.
       const isBatonRejected = (thrown as WalraftError).details.field === "baton";
       const error = isLast && isBatonRejected ? commitUnknown(thrown) : thrown as WalraftError;
+      if (this.#baton === undefined && !isLast && trace.attempts > 0) this.#closeWithoutBaton(error);
       // A rerun would ignore the limit that the application set for this call.
       isOwnLimit = call.signal?.aborted || (error.code === "timeout" && ownDeadlineMs < deadlineMs);
       if (isOwnLimit) throw this.#end(error, false);
@@ -310,7 +323,7 @@ export class TransactionStream {
       isWrite: isLast,
       // A baton is valid for only one request, so a request that carries one cannot be retried. The first
       // request has no baton and commits nothing, so it is safe to retry.
-      repeat: baton === undefined ? "always" : "if_unsent",
+      repeat: baton === undefined && !isLast ? "always" : "if_unsent",
       isRestartable: true,
       skipsQueue: baton !== undefined,
       purpose: "leader",

@@ -376,8 +376,12 @@ export class HranaService {
     if (baton !== undefined && this.#needsLeader(requestsOf(message)) && node.supports("revived_streams")) {
       this.#streams.releaseIdle(baton, owner);
     }
+    const reachedBy = baton ?? (message.kind === "pipeline" ? message.request.transaction_key : undefined);
+    if (reachedBy !== undefined && requestsOf(message)[0]?.type === "close") {
+      this.#streams.closeAbandoned(reachedBy, owner, message.database);
+    }
     const taken = baton === undefined
-      ? { stream: this.#open(message), sequence: 0, owner }
+      ? { stream: this.#open(message), sequence: 0, owner, reachedBy }
       : this.#streams.take(baton, owner);
     const { stream } = taken;
     stream.beginRequest(message.principal?.user, message.principal?.credential);
@@ -409,9 +413,10 @@ export class HranaService {
   /** Keeps the stream for its next request. Returns the baton, unless the stream is closed. */
   #keep(
     { kind, database, fleet }: Pick<HranaMessage, "kind" | "database" | "fleet">,
-    { stream, sequence, owner }: TakenStream,
+    taken: TakenStream,
     signal: CancelSignal,
   ): MaybePromise<string | undefined> {
+    const { stream } = taken;
     // A disconnected client will never receive the baton, so close the stream now.
     if (signal.aborted) return stream.close().then(() => undefined);
     if (stream.isClosed) return undefined;
@@ -420,7 +425,7 @@ export class HranaService {
     const state = node.supports("revived_streams")
       ? stream.save(() => node.changeIndex(database), mayMove)
       : undefined;
-    return this.#streams.keep(stream, sequence, owner, state, kind === "cursor");
+    return this.#streams.keep(taken, state, kind === "cursor");
   }
 
   #open(

@@ -15,6 +15,8 @@ export interface TakenStream {
   /** See `Baton.sequence`. */
   readonly sequence: number;
   readonly owner: string;
+  /** The baton of the stream's latest request. The first request has only its transaction's key, if any. */
+  readonly reachedBy?: string | undefined;
 }
 
 interface Waiting extends TakenStream {
@@ -98,7 +100,11 @@ export class StreamTable {
    * stream may already have committed writes.
    * @param state see `Baton.state`
    */
-  keep(stream: Stream, sequence: number, owner: string, state: string | undefined, isCursor = false): string {
+  keep(
+    { stream, sequence, owner, reachedBy }: TakenStream,
+    state: string | undefined,
+    isCursor = false,
+  ): string {
     const { isBegun, holdsLock, isConcurrent } = stream.transaction;
     const id = ++this.#lastId;
     const { isInTransaction, isReplaceable, hasOwnTimeout } = stream;
@@ -115,6 +121,7 @@ export class StreamTable {
       stream,
       sequence,
       owner,
+      reachedBy,
       baton,
       expiresMs: this.#clock.nowMs() + LIMITS.hranaStreamIdleMsMax,
       isDisposable: state !== undefined && !isBegun,
@@ -134,8 +141,7 @@ export class StreamTable {
     if (baton === undefined || waiting === undefined) {
       throw streamExpired(baton !== undefined && !this.#released.delete(baton.stream));
     }
-    this.#waiting.delete(baton.stream);
-    return { stream: waiting.stream, sequence: waiting.sequence + 1, owner };
+    return this.#take(baton.stream, waiting);
   }
 
   /** Like `take`, but changes nothing and returns undefined unless the stream has a transaction on `database`. */
@@ -143,8 +149,27 @@ export class StreamTable {
     const baton = this.#verify(text, owner);
     const waiting = baton && this.#waiting.get(baton.stream);
     if (waiting?.stream.isInTransaction !== true || waiting.stream.database !== database) return undefined;
-    this.#waiting.delete(baton!.stream);
-    return { stream: waiting.stream, sequence: waiting.sequence + 1, owner };
+    return this.#take(baton!.stream, waiting);
+  }
+
+  #take(id: number, { stream, sequence, owner, baton }: Waiting): TakenStream {
+    this.#waiting.delete(id);
+    return { stream, sequence: sequence + 1, owner, reachedBy: baton };
+  }
+
+  /**
+   * Rolls back a transaction whose client closes it without having received the latest baton. Otherwise, it would keep
+   * the write lock until its idle limit.
+   * @param text see `TakenStream.reachedBy`
+   */
+  closeAbandoned(text: string, owner: string, database: string): void {
+    // Most clients close a stream with its latest baton, which needs no search.
+    if (this.#waiting.has(readBaton(text)?.stream ?? 0)) return;
+    for (const [id, waiting] of this.#waiting) {
+      const { stream } = waiting;
+      const isOwn = waiting.reachedBy === text && waiting.owner === owner && stream.database === database;
+      if (isOwn && stream.transaction.isBegun) this.#release(id).catch(() => {});
+    }
   }
 
   /** A baton that returns unchanged from its owner needs no second signature. */

@@ -1,0 +1,63 @@
+/** Transactions on a cluster that is so slow that their timeouts and the client's suspicions take effect. */
+import assert from "node:assert/strict";
+import { sleep } from "../../../core/base/async/sleep.ts";
+import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { noteWrite } from "../calls/awaited_writes.ts";
+import type { Fetch } from "../calls/runtime.ts";
+import { Client } from "../client.ts";
+
+const SCHEMA = "CREATE TABLE t (v)";
+const INSERT = "INSERT INTO t VALUES (?)";
+
+for (const late of ["first", "step", "named"]) {
+  Deno.test(`a transaction releases the write lock if it times out during a response: ${late}`, () =>
+    ClientCluster.with(1, SCHEMA, async ({ db, runtime }) => {
+      const fetch: Fetch = async (url, init) => {
+        const response = await runtime.fetch(url, init);
+        if (String(init.body).includes(`"${late}"`)) await runtime.sleep(60_000, init.signal!);
+        init.signal?.throwIfAborted();
+        return response;
+      };
+      const bystander = await db.begin({ mode: "deferred" });
+      await bystander.query("SELECT 1");
+      const slow = new Client("http://127.0.0.1:8001", {}, { ...runtime, fetch }).database("main");
+      const work = slow.transaction(async (tx) => {
+        await tx.run(INSERT, ["first"]);
+        await tx.run(INSERT, ["step"]);
+        await tx.run("INSERT INTO t VALUES (:v)", { v: "named" });
+      }, { timeoutMs: 2_000 });
+      await assert.rejects(work, { code: "timeout" });
+      await db.execute(INSERT, ["next"], { timeoutMs: 2_000 });
+      await bystander.run(INSERT, ["bystander"]);
+      await bystander.commit();
+      assert.deepEqual((await db.query("SELECT v FROM t")).rows, [{ v: "next" }, { v: "bystander" }]);
+    }));
+}
+
+Deno.test("a callback that wraps its errors is rerun, although a slow write ended just before its statement", () =>
+  ClientCluster.with(1, SCHEMA, async (fixture) => {
+    const { db, cluster } = fixture;
+    const { clock } = cluster.network;
+    let runs = 0;
+    await db.transaction(async (tx) => {
+      await tx.run(INSERT, [++runs]);
+      if (runs > 1) return;
+      await sleep(clock, 6_000);
+      // Another part of the application receives the response to its write.
+      queueMicrotask(() => noteWrite("/v1/databases/main/execute", 2_000));
+      fixture.serve(cluster.leader!, 7);
+      await tx.run(INSERT, ["lost"]).catch(() => Promise.reject(new Error("Failed query")));
+    });
+    assert.deepEqual((await db.query("SELECT v FROM t")).rows, [{ v: 2 }]);
+  }));
+
+Deno.test("a callback that wraps its errors is not rerun if it awaited a wrapped write through db", () =>
+  ClientCluster.with(1, SCHEMA, async ({ db }) => {
+    const work = db.transaction(async (tx) => {
+      await tx.run(INSERT, ["tx"]);
+      await new Promise((resolve) => db.execute(INSERT, ["db"]).then((value) => resolve(value)));
+      await tx.run(INSERT, ["lost"]).catch(() => Promise.reject(new Error("Failed query")));
+    });
+    await assert.rejects(work, /Failed query/);
+    assert.deepEqual((await db.query("SELECT v FROM t")).rows, [{ v: "db" }]);
+  }));

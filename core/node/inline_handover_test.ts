@@ -233,6 +233,24 @@ Deno.test("a session moves only after a streak of short transactions, which grow
   strictEqual(cluster.handoverCount, 1);
 });
 
+Deno.test("transactions bring a session back a second after it left, but batches do not", async () => {
+  await using cluster = await Cluster.open({ inline: {} });
+  const sql = "INSERT INTO child (v) VALUES (1)";
+  const inlined = async (
+    count: number,
+    work = (): Promise<unknown> => cluster.transact([[sql], ["COMMIT"]]),
+  ) => {
+    const before = cluster.inlineCount;
+    while (count-- > 0) await work();
+    return cluster.inlineCount - before;
+  };
+  ok(await inlined(110) > 64);
+  await cluster.transact([[sql], HANDOVER]);
+  strictEqual(await inlined(34), 0);
+  await cluster.advance(1_000, 100);
+  deepStrictEqual([await inlined(1, () => cluster.execute(sql)), await inlined(1)], [0, 1]);
+});
+
 Deno.test("transactions stay on the main thread across WAL checkpoints", async () => {
   await using cluster = await Cluster.open();
   const steps: Step[] = [["INSERT INTO child (v) VALUES (?)", new Uint8Array(15_000)], ["COMMIT"]];

@@ -65,9 +65,9 @@ const OPEN_MS = 1;
 const ADOPTED_BYTES_MAX = 1024 * 1024;
 /**
  * Minimum time before a writer session that moved to an executor may return to the main thread. Every move
- * discards the session's page cache.
+ * discards the session's page cache. Transactions gain more from returning, and have their own backoff (`InlineTransactions`).
  */
-const AWAY_MS = 10_000;
+const AWAY_MS = { write: 10_000, transaction: 1_000 } as const;
 /**
  * Batches with more statements than this go to an executor. They are large enough to justify the round trip,
  * and the main thread stays free for other work.
@@ -94,7 +94,7 @@ export class LocalExecutor implements Executor {
   #isLoading = false;
   #isStopped = false;
   #nextOpenMs: Milliseconds = -Infinity;
-  /** For each database, the earliest time at which its writer session may return to the main thread. */
+  /** For each database, the time at which its writer session last left the main thread. */
   readonly #away = new WeakMap<Database, Milliseconds>();
   /** The number of queries run inline since startup. */
   readCount = 0;
@@ -303,8 +303,8 @@ export class LocalExecutor implements Executor {
   }
 
   /** Whether a writer session may be opened on the main thread. */
-  mayWrite(database: Database): boolean {
-    const isAway = this.#options.clock.nowMs() < (this.#away.get(database) ?? 0);
+  mayWrite(database: Database, work: keyof typeof AWAY_MS): boolean {
+    const isAway = this.#options.clock.nowMs() < (this.#away.get(database) ?? -Infinity) + AWAY_MS[work];
     // A job of a closed session may still be opening it, and must not find a newer session.
     const isOpening = this.slot.jobs.some((job) => job.kind === "writer" && job.database.id === database.id);
     return !isAway && !isOpening && this.#mayOpen;
@@ -333,6 +333,6 @@ export class LocalExecutor implements Executor {
   sendAway(database: Database, failed?: WriteJob): void {
     for (const statement of failed?.statements ?? []) this.#runner.statements.delete(database, statement);
     this.transactions.left(database);
-    if (!this.#options.isEager) this.#away.set(database, this.#options.clock.nowMs() + AWAY_MS);
+    if (!this.#options.isEager) this.#away.set(database, this.#options.clock.nowMs());
   }
 }

@@ -253,7 +253,9 @@ export class WriterPool {
       if (!job.isHandedOver) local.sendAway(database);
       job.isHandedOver = true;
       home = undefined;
-    } else if (schemaCookie !== undefined && local?.mayWrite(database)) return local.slotInTurn;
+    } else if (schemaCookie !== undefined && local?.mayWrite(database, job.work.kind)) {
+      return local.slotInTurn;
+    }
     if (home?.transactions.has(database)) return home.isBusy ? undefined : home;
     const free = this.#freeFor(claimOf(job));
     const groups = mayJoinGroup ? this.#openGroups() : [];

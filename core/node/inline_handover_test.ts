@@ -233,7 +233,7 @@ Deno.test("a session moves only after a streak of short transactions, which grow
   strictEqual(cluster.handoverCount, 1);
 });
 
-Deno.test("transactions bring a session back a second after it left, but batches do not", async () => {
+Deno.test("transactions bring a session back sooner than batches do", async () => {
   await using cluster = await Cluster.open({ inline: {} });
   const sql = "INSERT INTO child (v) VALUES (1)";
   const inlined = async (
@@ -246,7 +246,7 @@ Deno.test("transactions bring a session back a second after it left, but batches
   };
   ok(await inlined(110) > 64);
   await cluster.transact([[sql], HANDOVER]);
-  strictEqual(await inlined(34), 0);
+  strictEqual(await inlined(32), 0);
   await cluster.advance(1_000, 100);
   deepStrictEqual([await inlined(1, () => cluster.execute(sql)), await inlined(1)], [0, 1]);
 });

@@ -84,6 +84,7 @@ export async function runTransaction<T>(
         random: runtime.random(),
       });
       if (!plan.again) throw error;
+      if (stream.hasAbandonedKey) key = runtime.newIdempotencyKey();
       // The new cluster is ready as soon as the old one reports the move.
       if (!isWalraftError(error, "database_moved")) await runtime.sleep(plan.pauseMs, signal);
     }

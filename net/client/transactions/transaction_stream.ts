@@ -71,6 +71,8 @@ export class TransactionStream {
   readonly #aborted: Promise<never> | undefined;
   #stopWatching: () => void = () => {};
 
+  /** Whether the node may close any later stream with this key, so that a rerun needs another. */
+  hasAbandonedKey = false;
   /** Called before each request. */
   onRequest: (() => void) | undefined;
 
@@ -254,6 +256,7 @@ export class TransactionStream {
   #closeWithoutBaton({ code, status }: WalraftError): void {
     const isAbandoned = status === 0 && (code === "timeout" || code === "cancelled");
     if (!isAbandoned || this.#options.key === undefined) return;
+    this.hasAbandonedKey = true;
     this.#request([], true, { timeoutMs: ROLLBACK_MS_MAX }).catch(() => {});
   }
 

@@ -11,6 +11,7 @@ import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { ADMIN, may, type Principal, timeoutMsMax } from "../../common/principal.ts";
 import { Session } from "../../server/sessions/session.ts";
 import { TimeoutSetting } from "../../server/sessions/timeout_setting.ts";
+import { closedBy, ForwardedRequests, reachedByOf } from "./abandoned_requests.ts";
 import { batonOf, emptyTransactionOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
@@ -88,6 +89,7 @@ export class HranaService {
   readonly #switches: ForeignKeySwitches;
   readonly #natives: NativeClients;
   readonly #transactions: OpenTransactions;
+  readonly #forwarded = new ForwardedRequests();
   readonly #fleet: FleetStreams | undefined;
   /** The transactions and WebSockets that a stopping node waits for. */
   readonly drain: Drain = new Drain();
@@ -119,7 +121,8 @@ export class HranaService {
       if (isNew && !node.runsHere("write")) {
         throw new NodeError("not_leader", "Cannot open a stream: this node is not the leader");
       }
-      return joinJson(await this.#tracked(message, () => this.#respond(message, NEVER)));
+      const respond = (signal: CancelSignal) => this.#tracked(message, () => this.#respond(message, signal));
+      return joinJson(await this.#forwarded.run(keyOf(message), message, respond));
     });
   }
 
@@ -252,6 +255,7 @@ export class HranaService {
     if (message.native && this.#node.supports("forwarded_foreign_keys") && !this.#node.supports(guard)) {
       return false;
     }
+    if (baton === undefined && closedBy(message) !== undefined) return !this.#node.runsHere("write");
     return this.#needsLeader(requestsOf(message)) &&
       (baton === undefined || this.#streams.closeUnused(baton, ownerOf(message)));
   }
@@ -376,12 +380,13 @@ export class HranaService {
     if (baton !== undefined && this.#needsLeader(requestsOf(message)) && node.supports("revived_streams")) {
       this.#streams.releaseIdle(baton, owner);
     }
-    const reachedBy = baton ?? (message.kind === "pipeline" ? message.request.transaction_key : undefined);
-    if (reachedBy !== undefined && requestsOf(message)[0]?.type === "close") {
-      this.#streams.closeAbandoned(reachedBy, owner, message.database);
+    const closed = closedBy(message);
+    if (closed !== undefined) {
+      this.#forwarded.cancel(keyOf(message), closed);
+      this.#streams.closeAbandoned(closed, owner, message.database);
     }
     const taken = baton === undefined
-      ? { stream: this.#open(message), sequence: 0, owner, reachedBy }
+      ? { stream: this.#open(message), sequence: 0, owner, reachedBy: reachedByOf(message) }
       : this.#streams.take(baton, owner);
     const { stream } = taken;
     stream.beginRequest(message.principal?.user, message.principal?.credential);
@@ -418,7 +423,7 @@ export class HranaService {
   ): MaybePromise<string | undefined> {
     const { stream } = taken;
     // A disconnected client will never receive the baton, so close the stream now.
-    if (signal.aborted) return stream.close().then(() => undefined);
+    if (signal.aborted || this.#streams.isAbandoned(taken)) return stream.close().then(() => undefined);
     if (stream.isClosed) return undefined;
     const node = this.#node;
     const mayMove = fleet !== undefined && node.supports("moved_empty_transactions");

@@ -1,3 +1,4 @@
+import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -10,12 +11,15 @@ const KEY_BYTES = 32;
 /** The number of closed streams whose batons can still be used for a write. Each ID takes about 40 bytes. */
 const RELEASED_MAX = 16 * LIMITS.hranaStreamsMax;
 
+/** The total length of the remembered abandoned requests and their owners, which allows several thousand. */
+const ABANDONED_LENGTH_MAX = 512 * 1024;
+
 export interface TakenStream {
   readonly stream: Stream;
   /** See `Baton.sequence`. */
   readonly sequence: number;
   readonly owner: string;
-  /** The baton of the stream's latest request. The first request has only its transaction's key, if any. */
+  /** The result of `reachedByOf` for the stream's latest request. */
   readonly reachedBy?: string | undefined;
 }
 
@@ -43,6 +47,8 @@ export class StreamTable {
   readonly #waiting = new Map<number, Waiting>();
   /** The IDs of the streams that this node closed most recently while their batons were unused. */
   readonly #released = new Set<number>();
+  /** The owners of the latest abandoned requests, by `reachedBy`. A close can overtake its request on another connection. */
+  readonly #abandoned = new RecentMap<string, string>(ABANDONED_LENGTH_MAX);
   #lastId: number;
   #cancelTick: (() => void) | undefined;
 
@@ -165,11 +171,17 @@ export class StreamTable {
   closeAbandoned(text: string, owner: string, database: string): void {
     // Most clients close a stream with its latest baton, which needs no search.
     if (this.#waiting.has(readBaton(text)?.stream ?? 0)) return;
+    const length = text.length + owner.length;
+    if (length <= ABANDONED_LENGTH_MAX) this.#abandoned.set(text, owner, length);
     for (const [id, waiting] of this.#waiting) {
       const { stream } = waiting;
       const isOwn = waiting.reachedBy === text && waiting.owner === owner && stream.database === database;
       if (isOwn && stream.transaction.isBegun) this.#release(id).catch(() => {});
     }
+  }
+
+  isAbandoned({ reachedBy, owner }: TakenStream): boolean {
+    return reachedBy !== undefined && this.#abandoned.get(reachedBy) === owner;
   }
 
   /** A baton that returns unchanged from its owner needs no second signature. */

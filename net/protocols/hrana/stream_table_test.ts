@@ -39,4 +39,7 @@ Deno.test("StreamTable closes only the transaction that a client has abandoned",
   }
   table.closeAbandoned("key", "owner", "main");
   deepStrictEqual(closed, [4]);
+  const isAbandoned = (variant: object) =>
+    table.isAbandoned({ ...own, ...variant, stream: {} as Stream, sequence: 0 });
+  deepStrictEqual([{}, ...variants.slice(0, 2)].map(isAbandoned), [true, false, false]);
 });

@@ -13,6 +13,11 @@ const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as con
 const SCHEMA = [
   "CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE)",
   "CREATE TABLE child (id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES t DEFERRABLE INITIALLY DEFERRED, v)",
+  "CREATE TABLE audit (child REFERENCES child ON DELETE CASCADE, what)",
+  `CREATE TRIGGER audited AFTER INSERT ON child WHEN new.parent NOTNULL BEGIN
+    INSERT INTO audit VALUES (new.id, json_object('parent', new.parent));
+    SELECT CASE new.parent WHEN 10 THEN RAISE(FAIL, 'f') WHEN 11 THEN RAISE(ABORT, 'a') WHEN 12 THEN RAISE(IGNORE) END;
+  END`,
 ];
 const INSERT = "INSERT INTO t (v) VALUES (?) RETURNING id, v";
 const ALL = "SELECT id, v FROM t";

@@ -50,7 +50,7 @@ Deno.test("a first request that arrives after its timeout keeps no lock, and its
         for (const value of [1, 2]) await tx.run(INSERT, [value]);
       },
     );
-    await deliver!();
+    assert.equal((await deliver!()).status, 400);
     await db.execute(INSERT, [3], { timeoutMs: 2_000 });
     assert.deepEqual((await db.query("SELECT v FROM t")).rows, [{ v: 1 }, { v: 2 }, { v: 3 }]);
   }));

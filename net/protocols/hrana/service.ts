@@ -423,8 +423,12 @@ export class HranaService {
   ): MaybePromise<string | undefined> {
     const { stream } = taken;
     // A disconnected client will never receive the baton, so close the stream now.
-    if (signal.aborted || this.#streams.isAbandoned(taken)) return stream.close().then(() => undefined);
+    if (signal.aborted) return stream.close().then(() => undefined);
     if (stream.isClosed) return undefined;
+    // If a client does receive this response, it must not take its statements for part of an open transaction.
+    if (this.#streams.isAbandoned(taken)) {
+      return stream.close().then(() => Promise.reject(streamExpired(true)));
+    }
     const node = this.#node;
     const mayMove = fleet !== undefined && node.supports("moved_empty_transactions");
     const state = node.supports("revived_streams")

@@ -38,6 +38,6 @@ Deno.test("released golden files are unchanged, except for appended frames", asy
 });
 
 Deno.test("every release has a recorded public interface", () => {
-  const recorded = Array.from(Deno.readDirSync(`${PRESENT}surface`), ({ name }) => name.replace(".json", ""));
+  const recorded = Array.from(Deno.readDirSync(`${PRESENT}surface`), ({ name }) => name.split(".")[0]);
   deepStrictEqual(recorded.sort(), RELEASES.map((commit) => commit.slice(0, 7)).sort());
 });

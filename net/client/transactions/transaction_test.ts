@@ -108,7 +108,7 @@ Deno.test("transaction() runs its function again when its node loses the transac
     let runs = 0;
     await fixture.db.transaction(async (tx) => {
       await tx.run("INSERT INTO t (v) VALUES (1)");
-      if (++runs === 1) fixture.serve(fixture.cluster.member(1));
+      if (++runs === 1) fixture.serve(fixture.cluster.member(1), 7);
       await tx.run("INSERT INTO t (v) VALUES (2)");
     });
     assert.equal(runs, 2);

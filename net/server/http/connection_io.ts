@@ -90,12 +90,14 @@ export class ConnectionIo {
     return this.#phase === "idle" ? this.#reading : this.#interruptible(this.#reading);
   }
 
-  /**
-   * Starts a read in order to detect a client disconnect. The read uses only the free space at the end of the
-   * buffer, so existing views of the buffer stay valid.
-   */
+  /** Starts a read in order to detect a client disconnect. Existing views of the buffer stay valid. */
   readAhead(): void {
-    if (this.hasEnded || this.#reading !== undefined || this.end === this.#bytes.length) return;
+    if (this.hasEnded || this.#reading !== undefined) return;
+    if (this.end === this.#bytes.length) {
+      // The current request may still use the consumed bytes, so they cannot be overwritten.
+      this.#bytes = this.#bytes.slice();
+      this.#makeSpace();
+    }
     this.#reading = this.#readIntoBuffer();
   }
 

@@ -528,6 +528,45 @@ Deno.test("a query is stopped when its client disconnects", async () => {
   });
 });
 
+Deno.test("a disconnect aborts a request that ends anywhere in the connection's buffer", () => {
+  let waiting: HttpRequest | undefined;
+  const handler: HttpHandler = async (request) => {
+    const response = await echo(request);
+    if (request.method === "GET") return response;
+    waiting = request;
+    await new Promise<void>((resolve) => request.signal.addEventListener("abort", resolve));
+    return response;
+  };
+  const sized = (bytes: number) => post("x".repeat(bytes - (post("x".repeat(bytes)).length - bytes)));
+  return withServer(async ({ connect }) => {
+    for (const earlierCount of [0, 20]) {
+      for (const end of [8_191, 8_192, 8_193, 50_000]) {
+        waiting = undefined;
+        const client = await connect();
+        for (let i = 0; i < earlierCount; i++) {
+          await client.send(GET);
+          await client.response();
+        }
+        await client.send(sized(end - earlierCount * GET.length));
+        await until(() => waiting !== undefined, "the request to start");
+        client.close();
+        await until(() => waiting!.signal.aborted, `the request that ends at byte ${end} to be aborted`);
+      }
+    }
+  }, handler);
+});
+
+Deno.test("a waiting request keeps its body while later requests overflow the connection's buffer", () =>
+  withServer(async ({ connect }) => {
+    const client = await connect();
+    const bodies = Array.from("abcdefgh", (letter) => letter.repeat(3_000));
+    await client.send(bodies.map((body) => post(body)).join(""));
+    for (const body of bodies) assert.equal((await client.response()).body.split(" ")[2], body);
+  }, async (request) => {
+    await untilIoSettles();
+    return await echo(request);
+  }));
+
 Deno.test("a failing handler returns 500 and is logged", () =>
   withServer(
     async ({ connect, failures }) => {

@@ -73,19 +73,15 @@ Deno.test(
     const vector = (id: string): string => `vector32('[' || ${id} || '${",0".repeat(479)}]')`;
     await execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, e F32_BLOB(480))");
     await execute(`INSERT INTO doc SELECT i, ${vector("i")} FROM (${rows(20_000)})`);
-    const { executorCount, executorBytes, statementBytes } = divideMemory(MEMORY_BYTES_MIN, 2);
-    // A slow search can start another executor, so each one's growth counts from when it is first seen. It may
-    // still be starting then, and the budget has a separate share for that memory.
-    const firstBytes = new Map<number, number>();
-    const growthOf = (processId: number): number => {
-      const { anonymous } = processMemory(processId);
-      if (!firstBytes.has(processId)) firstBytes.set(processId, Math.max(anonymous, executorBytes));
-      return anonymous - firstBytes.get(processId)!;
-    };
+    const { executorCount, statementBytes } = divideMemory(MEMORY_BYTES_MIN, 2);
+    // An executor can start at any time, so all are compared with the largest one after the first search.
+    let warmBytes: number | undefined;
     const search = async (index: number): Promise<void> => {
       const { body } = await node.query(`SELECT id FROM vector_top_k('near${index}', ${vector("0.5")}, 1)`);
       deepStrictEqual(body.rows, [[index + 1]]);
-      const grown = childProcessIds(node.processId).reduce((sum, id) => sum + growthOf(id), 0);
+      const sizes = childProcessIds(node.processId).map((id) => processMemory(id).anonymous);
+      const baseline = warmBytes ??= Math.max(...sizes);
+      const grown = sizes.reduce((sum, bytes) => sum + Math.max(0, bytes - baseline), 0);
       ok(grown < executorCount * statementBytes, `the executors grew by ${grown} bytes`);
       const { resident } = processMemory(node.processId);
       ok(resident < MEMORY_BYTES_MIN, `the node uses ${resident} bytes`);

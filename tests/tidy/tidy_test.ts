@@ -181,7 +181,16 @@ Deno.test("tidy: the planted bugs still apply to the source code", async () => {
   const files = await filesOnce;
   const canaries = [...CANARIES, ...RECORDING_CANARIES];
   const edits = [...canaries.flatMap((canary) => canary.edits), ...PLANTED_BUGS.map(({ edit }) => edit)];
-  for (const edit of edits) editedSource(files.get(edit.file) ?? "", edit);
+  for (const edit of edits) {
+    const source = files.get(edit.file) ?? "";
+    editedSource(source, edit);
+    for (const [name] of edit.replace.matchAll(/(?<=\.)#\w+/g)) {
+      assert.ok(
+        new RegExp(`${name}\\b`).test(source),
+        `A planted bug uses ${name}, which ${edit.file} lacks`,
+      );
+    }
+  }
 });
 
 Deno.test("tidy: the canaries and their recorded runs match", () => {

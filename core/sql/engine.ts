@@ -313,7 +313,7 @@ export interface EngineConnection {
   lastInsertRowid(): number | bigint;
   /** Sets `last_insert_rowid`, so that one client does not see another client's value. */
   setLastInsertRowid(rowid: number | bigint): void;
-  /** Sets the value that the SQL function `changes()` returns until the next change. */
+  /** Sets the count that `changes` and the SQL function of that name return, as if a write had just ended. */
   setChanges(changes: number | bigint): void;
   /** Sets the value from which the SQL function `total_changes()` continues. `totalChanges` is not affected. */
   setTotalChanges(count: number): void;

@@ -337,6 +337,31 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     assert.deepEqual(run(connection, "SELECT a FROM log"), [[1], [1], [2], [1], [3], [1]]);
   });
 
+  test("a preset changes() acts like the count of an earlier write, in triggers too", async () => {
+    const logCount = "INSERT INTO log VALUES (changes());";
+    const schema = [
+      "CREATE TABLE t(a)",
+      "CREATE TABLE log(a)",
+      "CREATE TABLE earlier(a)",
+      `CREATE TRIGGER none BEFORE INSERT ON t WHEN new.a = 1 BEGIN DELETE FROM t WHERE 0; ${logCount} END`,
+      `CREATE TRIGGER first BEFORE INSERT ON t WHEN new.a = 2 BEGIN ${logCount} END`,
+    ];
+    const rows = (count: number): string =>
+      `INSERT INTO earlier SELECT 0 FROM json_each('[1,2,3]') LIMIT ${count}`;
+    // SQLite restores the count after each run of a trigger.
+    const write = "INSERT INTO t VALUES (1), (2), (2), (1), (changes() + 10)";
+    const read = "SELECT a FROM log UNION ALL SELECT a FROM t";
+    for (const [actual, preset] of [[0, 2], [3, 2], [2, 2], [3, 0]] as const) {
+      using native = new DatabaseSync(":memory:");
+      for (const sql of [...schema, rows(preset), write]) native.exec(sql);
+      const { connection } = await openWriter(load());
+      for (const sql of [...schema, rows(actual)]) run(connection, sql);
+      connection.setChanges(preset);
+      run(connection, write);
+      assert.deepEqual(run(connection, read), native.prepare(read).all().map(({ a }) => [a]));
+    }
+  });
+
   test("an allocation above the heap limit fails without killing the instance", async () => {
     const { connection } = await openWriter(load());
     assert.equal(

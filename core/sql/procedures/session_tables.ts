@@ -67,13 +67,16 @@ export class SessionTables implements SystemTables {
   run(sql: string, ...values: readonly SqlParameter[]): number {
     this.#onWrite("rows");
     const { connection } = this.#session;
-    const before = connection.totalChanges();
+    const [before, changes] = [connection.totalChanges(), connection.changes()];
     try {
       this.#session.examineCached(sql, values, () => undefined);
     } catch (error) {
       if (!isTableMissing(error) || !/^(UPDATE|DELETE) /.test(sql)) throw error;
     }
-    return Number(connection.totalChanges()) - Number(before);
+    const count = Number(connection.totalChanges()) - Number(before);
+    // A write that found no row must not reset the client's `changes()`.
+    if (count === 0) connection.setChanges(changes);
+    return count;
   }
 
   open({ name, definition }: SystemTable): void {

@@ -122,3 +122,13 @@ Deno.test("a user trigger fired by a built-in procedure cannot write to system t
   database.execute("DROP TRIGGER reach");
   database.execute(`CALL modules.remove('{"name":"shop"}')`);
 });
+
+Deno.test("a built-in procedure that changes no row keeps changes()", async () => {
+  const database = await shop();
+  const results = database.batch([
+    "INSERT INTO item VALUES (8, 0), (9, 0)",
+    [`CALL jobs.extend('{"id":1,"lease":99}')`, []],
+    "SELECT changes()",
+  ]);
+  assert.deepEqual(results[2]!.rows, [[2]]);
+});

@@ -29,6 +29,8 @@ const PREPARE_PERSISTENT = 1;
 const CACHE_STATUS = { hit: 7, miss: 8, write: 9 };
 /** `SQLITE_DBSTATUS_DEFERRED_FKS`. Reading it resets nothing. */
 const DEFERRED_KEYS_STATUS = 10;
+/** The position of `nChange` in SQLite's private `struct sqlite3`, in both builds. */
+const CHANGES_OFFSET = 104;
 const PRAGMA_ACTION = 19;
 const VERDICTS: Readonly<Record<AuthorizerVerdict, number>> = { allow: 0, deny: 1, ignore: 2 };
 /** SQLITE_DELETE, SQLITE_INSERT and SQLITE_UPDATE. */
@@ -44,11 +46,6 @@ export class WasmConnection implements EngineConnection {
   /** Three words of memory for output parameters. */
   readonly #scratch: number;
   #callbackFailure: unknown = undefined;
-  /**
-   * After `setChanges`, the SQL function `changes()` returns `value`. This override ends when SQLite's total
-   * change count exceeds `total`.
-   */
-  #changes: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
   /** The difference between the SQL function `total_changes()` and SQLite's own count. */
   #totalOffset = 0;
 
@@ -170,21 +167,16 @@ export class WasmConnection implements EngineConnection {
     this.#module._sqlite3_set_last_insert_rowid(this.#db, ...toHalves(rowid));
   }
 
-  setChanges(value: number | bigint): void {
-    this.#changes = { value, total: this.totalChanges() };
-  }
-
   /**
-   * Returns a replacement for the built-in `changes()` that honors `setChanges`. SQLite itself provides no
-   * way to set the change count.
+   * SQLite has no API for this. A replacement for the SQL function would not work, because SQLite also sets and
+   * restores the count during a statement's triggers.
    */
-  changesFunction(): SqlFunction {
-    const run = (context: number): void => {
-      const { value, total } = this.#changes;
-      const changes = this.totalChanges() === total ? value : this.changes();
-      this.#module._sqlite3_result_int64(context, ...toHalves(changes));
-    };
-    return { name: "changes", argumentCount: 0, isDeterministic: false, run };
+  setChanges(value: number | bigint): void {
+    this.#module.HEAP32.set(toHalves(value), (this.#db + CHANGES_OFFSET) >>> 2);
+    assert(
+      Number(this.changes()) === Number(value),
+      "This SQLite build has an unknown layout of struct sqlite3; update CHANGES_OFFSET",
+    );
   }
 
   setTotalChanges(count: number): void {

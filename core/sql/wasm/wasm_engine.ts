@@ -57,8 +57,7 @@ export class WasmEngine implements SqlEngine {
       ...addedFunction(this.#instance, REPORT_NAME, REPORT_REJECTION, () => false),
       isDirectOnly: false,
     };
-    const counters = [connection.changesFunction(), connection.totalChangesFunction()];
-    for (const replacement of [report, linearInstr(this.#instance), ...counters]) {
+    for (const replacement of [report, linearInstr(this.#instance), connection.totalChangesFunction()]) {
       const replaced = this.#instance.replaceFunction(db, replacement);
       assert(replaced === 0, () => `Cannot replace ${replacement.name}(): SQLite returned ${replaced}`);
     }

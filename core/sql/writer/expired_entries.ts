@@ -45,8 +45,7 @@ export class ExpiredEntries {
   removeInTransaction(): boolean {
     const { connection } = this.#session;
     return this.#attempt(() => {
-      // Unlike the connection's own count, the SQL function has the client's value.
-      const changes = this.#session.internal("SELECT changes()", [], (row) => row.columnInteger(0))!;
+      const changes = connection.changes();
       const { pageCount, pageCountMax } = this.#wal;
       this.#pauseEndMs = removeExpired(this.#tables, pageCount > NEARLY_FULL * pageCountMax);
       connection.setChanges(changes);

@@ -18,6 +18,19 @@ test("an insert into a table with a BEFORE INSERT trigger commits with its rowid
   );
 });
 
+test("changes() in a trigger is 0 after a write that matched no row, in both modes", async ([a]) => {
+  await a.run(`CREATE TABLE sale (name TEXT); CREATE TABLE tally (name TEXT PRIMARY KEY, n INTEGER);
+    CREATE TRIGGER tallied AFTER INSERT ON sale BEGIN
+      UPDATE tally SET n = n + 1 WHERE name = new.name;
+      INSERT INTO tally SELECT new.name, 1 WHERE changes() = 0;
+    END`);
+  for (const begin of ["BEGIN", "BEGIN IMMEDIATE"]) {
+    await a.run(`DELETE FROM tally; ${begin}`);
+    for (const name of "abbc") await a.run(`INSERT INTO sale VALUES ('${name}')`);
+    deepStrictEqual(await a.run("COMMIT; SELECT * FROM tally ORDER BY name"), [["a", 1], ["b", 2], ["c", 1]]);
+  }
+});
+
 test("the setting is stored, and without it the first write takes the lock", async ([a, b], cluster) => {
   deepStrictEqual(await a.run("PRAGMA concurrent_transactions"), [[1]]);
   await cluster.finish(cluster.node(1).branch("main", { name: "copy", timeoutMs: 10_000 }));

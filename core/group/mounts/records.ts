@@ -45,9 +45,10 @@ export class Records {
   async #read(): Promise<void> {
     this.#reader.refresh();
     const { reading } = this.#reader;
+    // Outdated rows are not being read only while the reader pauses after a failure.
+    if (reading === undefined && !this.#reader.isOutdated) return;
     await reading;
-    // The reader pauses after a failure.
-    if (reading === undefined ? !this.#reader.isOutdated : this.#failure === "") return;
+    if (reading !== undefined && this.#failure === "") return;
     const cause = this.#failure && ` (${this.#failure})`;
     throw new NodeError(
       "timeout",

@@ -18,7 +18,9 @@ import { LIMITS } from "../../base/limits.ts";
 import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { MountRecord, MountRequest } from "../../service/mounts.ts";
+import type { MountDeps } from "./mount_deps.ts";
 import { SELECT_RECORDS } from "./record_table.ts";
+import { Records } from "./records.ts";
 
 const RECORDED = {
   code: "statement_refused",
@@ -124,6 +126,19 @@ Deno.test("no mount starts while the records cannot be read", async () => {
   pool.read = read;
   await cluster.advance(1_000, 50);
   await rejects(visit(cluster, PLAIN), RECORDED);
+  await cluster.close();
+});
+
+Deno.test("a change to the settings just after a check has begun does not fail it", async () => {
+  const cluster = await startRecorded();
+  const { store } = cluster.node(1).member.group.options;
+  const records = new Records({ store } as MountDeps);
+  const find = store.find;
+  // The settings appear before the check's next microtask.
+  store.find = () => undefined;
+  const checking = records.check(PLAIN);
+  store.find = find;
+  deepStrictEqual(await checking, []);
   await cluster.close();
 });
 

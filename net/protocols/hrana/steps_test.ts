@@ -23,8 +23,8 @@ function bodyOf(baton: string | undefined, sql: string, args: unknown[] = []) {
 }
 
 /** @param suffix a space keeps every request from being recognized as a step */
-async function start(setting: string, suffix = "") {
-  const cluster = await NodeCluster.start(1);
+async function start(setting: string, suffix = "", size = 1) {
+  const cluster = await NodeCluster.start(size);
   await cluster.finish(cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE)"));
   await cluster.finish(cluster.write(1, `PRAGMA concurrent_transactions = ${setting}`));
   const [node, { clock }] = [cluster.node(1), cluster.network];
@@ -140,6 +140,19 @@ Deno.test("a stopping node waits for a transaction during and between its steps"
   await send("COMMIT");
   await send(INSERT, [text("b")]);
   deepStrictEqual([isDrained(), fixture.routed], [true, 3]);
+});
+
+Deno.test("a libSQL driver's request, and a request to a former leader, are routed as usual", async () => {
+  await using fixture = await start("ON", "", 2);
+  const { send, cluster } = fixture;
+  await send("BEGIN");
+  await send("SELECT 1");
+  equal(fixture.routed, 1);
+  await send("SELECT 1", [], { headers: { "x-libsql-client-version": "another-client-1" } });
+  equal(fixture.routed, 2);
+  await cluster.finish(cluster.node(1).transferLeadership(2, 5_000));
+  await send("SELECT 1");
+  equal(fixture.routed, 3);
 });
 
 Deno.test("readStep() accepts only a whole, short body with one statement that cannot commit", () => {

@@ -45,7 +45,7 @@ export class Records {
   async #read(): Promise<void> {
     this.#reader.refresh();
     const { reading } = this.#reader;
-    // Outdated rows are not being read only while the reader pauses after a failure.
+    // If the rows are outdated and no read is in progress, the reader is pausing after a failure.
     if (reading === undefined && !this.#reader.isOutdated) return;
     await reading;
     if (reading !== undefined && this.#failure === "") return;

@@ -132,3 +132,14 @@ Deno.test("a built-in procedure that changes no row keeps changes()", async () =
   ]);
   assert.deepEqual(results[2]!.rows, [[2]]);
 });
+
+// A batch has no other way to store a new job's ID, so programs can depend on this.
+Deno.test("jobs.add sets last_insert_rowid() and changes(), as an INSERT does", async () => {
+  const database = await shop();
+  const results = database.batch([
+    "INSERT INTO item VALUES (8, 0), (9, 0)",
+    [`CALL jobs.add('{"name":"mail","data":2}')`, []],
+    "SELECT last_insert_rowid(), changes()",
+  ]);
+  assert.deepEqual(results[2]!.rows, [[2, 1]]);
+});

@@ -315,6 +315,11 @@ export interface EngineConnection {
   setLastInsertRowid(rowid: number | bigint): void;
   /** Sets the count that `changes` and the SQL function of that name return, as if a write had just ended. */
   setChanges(changes: number | bigint): void;
+  /**
+   * Returns the value of the last `setChanges`, or `changes` if a row has changed since. Unlike `changes`, it is
+   * not reset by an internal EXPLAIN, or by an internal write that matches no row.
+   */
+  clientChanges(): number | bigint;
   /** Sets the value from which the SQL function `total_changes()` continues. `totalChanges` is not affected. */
   setTotalChanges(count: number): void;
   /** Returns false inside an explicit transaction. */

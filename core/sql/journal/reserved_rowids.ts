@@ -185,7 +185,7 @@ export class ReservedRowids {
 
   #setSequence(table: string, sequence: number): void {
     const { connection } = this.#session;
-    const [changes, lastInsertRowid] = [connection.changes(), connection.lastInsertRowid()];
+    const [changes, lastInsertRowid] = [connection.clientChanges(), connection.lastInsertRowid()];
     this.#session.internal(
       "REPLACE INTO sqlite_sequence (rowid, name, seq) VALUES ((SELECT rowid FROM sqlite_sequence WHERE name = ?1), ?1, ?2)",
       [table, sequence],

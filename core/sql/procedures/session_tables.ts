@@ -67,16 +67,13 @@ export class SessionTables implements SystemTables {
   run(sql: string, ...values: readonly SqlParameter[]): number {
     this.#onWrite("rows");
     const { connection } = this.#session;
-    const [before, changes] = [connection.totalChanges(), connection.changes()];
+    const before = connection.totalChanges();
     try {
       this.#session.examineCached(sql, values, () => undefined);
     } catch (error) {
       if (!isTableMissing(error) || !/^(UPDATE|DELETE) /.test(sql)) throw error;
     }
-    const count = Number(connection.totalChanges()) - Number(before);
-    // A write that found no row must not reset the client's `changes()`.
-    if (count === 0) connection.setChanges(changes);
-    return count;
+    return Number(connection.totalChanges()) - Number(before);
   }
 
   open({ name, definition }: SystemTable): void {

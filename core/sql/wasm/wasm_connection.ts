@@ -46,6 +46,8 @@ export class WasmConnection implements EngineConnection {
   /** Three words of memory for output parameters. */
   readonly #scratch: number;
   #callbackFailure: unknown = undefined;
+  /** The value of the last `setChanges`, and SQLite's total change count at that time. */
+  #preset: { readonly value: number | bigint; readonly total: number | bigint } = { value: 0, total: 0 };
   /** The difference between the SQL function `total_changes()` and SQLite's own count. */
   #totalOffset = 0;
 
@@ -177,6 +179,11 @@ export class WasmConnection implements EngineConnection {
       Number(this.changes()) === Number(value),
       "This SQLite build has an unknown layout of struct sqlite3; update CHANGES_OFFSET",
     );
+    this.#preset = { value, total: this.totalChanges() };
+  }
+
+  clientChanges(): number | bigint {
+    return this.totalChanges() === this.#preset.total ? this.#preset.value : this.changes();
   }
 
   setTotalChanges(count: number): void {

@@ -34,7 +34,7 @@ export function alterColumn(session: SqlSession, foreignKeys: ForeignKeys, chang
   const index = old.columns.findIndex(({ name }) => foldCase(name) === foldCase(change.column));
   if (index < 0) throw new SqliteError(1, `no such column: ${quoted(change.column)}`, undefined);
   const sql = withColumn(old, index, change.definition);
-  const changes = session.connection.changes();
+  const changes = session.connection.clientChanges();
   foreignKeys.without((isChecked) =>
     redefineTable(session, {
       table: old.name,

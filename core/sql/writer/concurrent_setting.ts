@@ -6,7 +6,7 @@ const TABLE: SystemTable = { name: CONCURRENT_TABLE, definition: "(unused)" };
 
 /** Runs `PRAGMA concurrent_transactions = …` inside a transaction, without affecting the client's counters. */
 export function setConcurrent({ connection }: SqlSession, tables: SystemTables, isOn: boolean): void {
-  const [changes, lastInsertRowid] = [connection.changes(), connection.lastInsertRowid()];
+  const [changes, lastInsertRowid] = [connection.clientChanges(), connection.lastInsertRowid()];
   if (isOn) tables.open(TABLE);
   else tables.close(TABLE);
   connection.setChanges(changes);

@@ -45,7 +45,7 @@ export class ExpiredEntries {
   removeInTransaction(): boolean {
     const { connection } = this.#session;
     return this.#attempt(() => {
-      const changes = connection.changes();
+      const changes = connection.clientChanges();
       const { pageCount, pageCountMax } = this.#wal;
       this.#pauseEndMs = removeExpired(this.#tables, pageCount > NEARLY_FULL * pageCountMax);
       connection.setChanges(changes);

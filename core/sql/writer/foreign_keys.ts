@@ -143,7 +143,7 @@ export class ForeignKeys {
   #withActions(work: () => void): void {
     const [session, areOn, state] = [this.#session, this.#areOn, this.rebuildState];
     const { connection } = session;
-    const changes = connection.changes();
+    const changes = connection.clientChanges();
     this.enforce(true);
     session.internal(`SAVEPOINT ${REBUILDS_SAVEPOINT}`);
     let isDone = false;

@@ -302,7 +302,11 @@ export class StatementRunner {
     const { analyzedCount } = this.#session.policy;
     let hasRow = false;
     if (compiled.columnChange === undefined) {
-      hasRow = this.foreignKeys.step(compiled, parameters, () => this.legacyAlter.step(compiled));
+      hasRow = this.foreignKeys.step(compiled, parameters, () => {
+        // Internal statements may have reset SQLite's count since the client's last write.
+        connection.setChanges(connection.clientChanges());
+        return this.legacyAlter.step(compiled);
+      });
     } else alterColumn(this.#session, this.foreignKeys, compiled.columnChange);
     let rowCount = 0;
     if (compiled.returnsRows) {

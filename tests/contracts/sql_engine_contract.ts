@@ -362,6 +362,16 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     }
   });
 
+  test("clientChanges keeps the preset count until a row changes", async () => {
+    const { connection } = await openWriter(load());
+    run(connection, "CREATE TABLE t(a)");
+    connection.setChanges(7);
+    for (const sql of ["EXPLAIN DELETE FROM t", "DELETE FROM t"]) run(connection, sql);
+    assert.deepEqual([connection.changes(), connection.clientChanges()], [0, 7]);
+    run(connection, "INSERT INTO t VALUES (1), (2)");
+    assert.equal(connection.clientChanges(), 2);
+  });
+
   test("an allocation above the heap limit fails without killing the instance", async () => {
     const { connection } = await openWriter(load());
     assert.equal(

@@ -38,3 +38,15 @@ Deno.test("changes() keeps a write's count across other statements, as in SQLite
     deepEqual(await database.rows("SELECT a FROM log"), expected, statements.join("; "));
   }
 });
+
+Deno.test("changes() keeps a write's count across statements that only walraft has", async () => {
+  const database = await SqlDatabase.open();
+  database.batch(SCHEMA);
+  const results = database.batch([
+    "INSERT INTO copy SELECT a FROM parent",
+    "ALTER TABLE parent ALTER COLUMN a TO a INTEGER",
+    "PRAGMA concurrent_transactions = ON",
+    "SELECT changes()",
+  ]);
+  deepEqual(results[3]!.rows, [[3]]);
+});

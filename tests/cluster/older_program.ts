@@ -18,6 +18,7 @@ export const RELEASE_0_7 = "d5194cd931c7da02efe749b899956cd2d11c86eb";
 export const RELEASE_0_8 = "8d774bb4ebb5498998332575b2bf606007645551";
 export const RELEASE_0_9 = "1fcd25d649b622805c3664af38dbbe87016fa1dd";
 export const RELEASE_0_10 = "252f1d961f4b85c13a61e3f5f321022bf325ab61";
+export const RELEASE_0_11 = "82751b99f9766cdfed709a112b02497ce88257d0";
 
 /** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
@@ -32,6 +33,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_8,
   RELEASE_0_9,
   RELEASE_0_10,
+  RELEASE_0_11,
 ];
 
 /** The releases that have no procedures, write options, branches or archive. */

@@ -3,7 +3,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { sleep } from "../../core/base/async/sleep.ts";
 import type { NodeError } from "../../core/base/errors.ts";
 import type { DirectoryPorts } from "../../core/mount/directory/ports.ts";
-import { ReplicatedDirectory } from "../../core/mount/directory/replicated_directory.ts";
+import { ReplicatedDirectory } from "../../core/mount/directory/life_cycle/replicated_directory.ts";
 import { isTransient, type Lease } from "../../core/mount/lease.ts";
 import { MountedDatabase } from "../../core/mount/mounted_database.ts";
 import { RemoteDatabase } from "../../core/mount/remote_database.ts";

@@ -1,10 +1,13 @@
 /** Machines that run the logic of `walraft mount --files` in memory, against a node in the same thread. */
 import { sleep } from "../../core/base/async/sleep.ts";
 import { mountOptionsText } from "../../core/base/names/mount_options_text.ts";
-import { DirectoryState } from "../../core/mount/directory/directory_state.ts";
-import { setAsideLocalChanges, uploadLocalChanges } from "../../core/mount/directory/local_changes.ts";
+import { DirectoryState } from "../../core/mount/directory/life_cycle/directory_state.ts";
+import {
+  setAsideLocalChanges,
+  uploadLocalChanges,
+} from "../../core/mount/directory/commands/local_changes.ts";
 import type { DirectoryPorts } from "../../core/mount/directory/ports.ts";
-import { ReplicatedDirectory } from "../../core/mount/directory/replicated_directory.ts";
+import { ReplicatedDirectory } from "../../core/mount/directory/life_cycle/replicated_directory.ts";
 import { acquireLease, type Lease } from "../../core/mount/lease.ts";
 import type { MountRecord } from "../../core/service/mounts.ts";
 import { loadEngineModule } from "../../core/sql/wasm/load_engine.ts";

@@ -1,11 +1,14 @@
 /** Runs `walraft files upload` and `walraft files set-aside` on a directory that is not mounted. */
 import type { NodeError } from "../../../core/base/errors.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { DirectoryState } from "../../../core/mount/directory/directory_state.ts";
+import { DirectoryState } from "../../../core/mount/directory/life_cycle/directory_state.ts";
 import { DirectoryError } from "../../../core/mount/directory/errors.ts";
-import { setAsideLocalChanges, uploadLocalChanges } from "../../../core/mount/directory/local_changes.ts";
-import { lastRecordOf } from "../../../core/mount/directory/manifest.ts";
-import { adoptOptions } from "../../../core/mount/directory/option_changes.ts";
+import {
+  setAsideLocalChanges,
+  uploadLocalChanges,
+} from "../../../core/mount/directory/commands/local_changes.ts";
+import { lastRecordOf } from "../../../core/mount/directory/life_cycle/manifest.ts";
+import { adoptOptions } from "../../../core/mount/directory/life_cycle/option_changes.ts";
 import { RemoteDatabase } from "../../../core/mount/remote_database.ts";
 import { claimDirectory, type MountDirectory } from "../mount_directory.ts";
 import { waitForLease } from "../mount_lease.ts";

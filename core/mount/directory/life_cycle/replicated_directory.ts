@@ -1,0 +1,170 @@
+import type { MaybePromise } from "../../../base/async/maybe_promise.ts";
+import { messageOf } from "../../../base/thrown.ts";
+import type { MountRecord, MountRequest } from "../../../service/mounts.ts";
+import type { Lease } from "../../lease.ts";
+import { type ChangeGuard, StandbyGuard } from "../change_guard.ts";
+import { ChangeTracker } from "../owner/change_tracker.ts";
+import { CommitGuard } from "../unnamed/commit_guard.ts";
+import { DirectoryState } from "./directory_state.ts";
+import { DirectoryError } from "../errors.ts";
+import { decideStart, type ImportOptions, type Start } from "./first_copy.ts";
+import { editsError } from "../commands/local_changes.ts";
+import { adoptOptions } from "./option_changes.ts";
+import { leavesDirectory, outsideLinksMessage } from "../path_rules.ts";
+import type { DirectoryPorts } from "../ports.ts";
+import { foreignDirectoryOf, isSuperJournal } from "../unnamed/sqlite_files.ts";
+import { textOfPath } from "../stored_format.ts";
+import type { TrackedTree } from "../owner/tracked_tree.ts";
+import { uploadFirstCopy } from "../commands/upload.ts";
+
+const FOLLOW_EVERY_MS = 1_000;
+
+/** Takes a mount's ordinary files through its start, its time as a standby, its lease and its stop. */
+export class ReplicatedDirectory {
+  readonly standbyGuard: ChangeGuard;
+  readonly #state: DirectoryState;
+  readonly #options: ImportOptions;
+  #start: Start = "wait";
+  /** Whether local differences would now count as leftovers. */
+  #isInUse = false;
+  /** The standby's current pass. It never rejects. */
+  #pass: Promise<void> | undefined;
+  #passedMs = -Infinity;
+  #problem: string | undefined;
+  #fatal: DirectoryError | undefined;
+  #tracked: TrackedTree | undefined;
+
+  constructor(record: MountRecord, options: ImportOptions, ports: DirectoryPorts) {
+    this.#state = new DirectoryState(record, ports);
+    this.#options = options;
+    this.standbyGuard = new StandbyGuard(this.#state.copy);
+  }
+
+  /** Whether the mount may create its databases. A complete directory's databases all existed. */
+  get isNew(): boolean {
+    return this.#start === "upload";
+  }
+
+  /** Whether the local directory has been filled from the cluster. */
+  get isFollowing(): boolean {
+    return this.#start === "follow";
+  }
+
+  get request(): Pick<MountRequest, "directory" | "position" | "setAside"> {
+    const { record, follower, setAside } = this.#state;
+    return { directory: record, position: follower.version, setAside: setAside.count() };
+  }
+
+  /** Checks the local files, and downloads the cluster's. Call this before acquiring the lease. */
+  async prepare(): Promise<void> {
+    await adoptOptions(this.#state);
+    const start = await decideStart(this.#state, this.#options);
+    if (start === "follow") await this.#startFollowing();
+    this.#start = start;
+  }
+
+  /** Starts a standby's next pass, if it is due. Throws if this mount could never take over. */
+  poll(): void {
+    const { follower, requireFollowable, ports: { clock } } = this.#state;
+    if (this.#fatal !== undefined) throw this.#fatal;
+    if (this.#pass !== undefined || clock.nowMs() < this.#passedMs + FOLLOW_EVERY_MS) return;
+    const pass = this.#start === "follow" ? follower.catchUp(requireFollowable) : this.prepare();
+    this.#pass = pass.then(() => this.#notePass(undefined), (error) => this.#notePass(error));
+  }
+
+  /**
+   * Brings the local files to the cluster's last instant, and starts to track their changes.
+   * @param importNamed opens the named databases, and loads those that are still local files
+   */
+  async own(lease: Lease, importNamed: () => Promise<void>): Promise<ChangeGuard> {
+    const state = this.#state;
+    const { copy, follower, manifest, ports } = state;
+    const onShipped = (): void => void (this.#isInUse && manifest.saveSoon());
+    const remote = await state.fence(lease);
+    await this.#pass;
+    if (this.#start !== "follow") await this.prepare();
+    if (this.#start === "wait") throw state.incompleteError();
+    if (this.#start === "upload") {
+      await manifest.markImporting();
+      this.#tracked = await uploadFirstCopy(state, remote, importNamed, onShipped);
+      await this.#markInUse();
+      await manifest.settle();
+    } else {
+      if ((await copy.scan(state.turns)).size > 0) follower.version = undefined;
+      this.#tracked = await state.track(remote, await follower.catchUp(state.requireFollowable), onShipped);
+      await importNamed();
+    }
+    const links = [...copy.byPath].filter(([path, { type }]) =>
+      type === "symlink" && leavesDirectory(copy.disk, path)
+    );
+    if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
+    this.#reportMovedTransactions();
+    if (state.setAside.count() > 0) {
+      ports.report("Warning: .walraft/set-aside has files; review and delete them");
+    }
+    return new CommitGuard(new ChangeTracker(this.#tracked, ports), this.#tracked);
+  }
+
+  /** Resolves when the cluster has every change so far. Each commit of a named database must wait for this. */
+  flush(): MaybePromise<void> {
+    return this.#tracked?.flush();
+  }
+
+  /** Records how this mount has stopped. Call it after the unmount, and after the lease has ended. */
+  async close(): Promise<void> {
+    const { manifest, follower } = this.#state;
+    await this.#pass;
+    if (!this.#isInUse) return manifest.abandon();
+    // An unfinished comparison may have forgotten entries, or have leftovers still to set aside.
+    await manifest.close(this.#tracked?.shipper.isIdle ?? follower.version !== undefined);
+  }
+
+  async #startFollowing(): Promise<void> {
+    const state = this.#state;
+    const { manifest } = state;
+    const comparison = await state.compare();
+    state.requireFollowable(comparison.listing.head);
+    if (manifest.lastStop === "clean" && !this.#isInUse && comparison.edits.length > 0) {
+      throw editsError(state, comparison);
+    }
+    await this.#markInUse();
+    await state.replaceLocalChanges(comparison);
+    await manifest.settle();
+  }
+
+  /** Journals name their super-journal by its absolute path. If that is missing, SQLite rolls nothing back. */
+  #reportMovedTransactions(): void {
+    const { copy, ports } = this.#state;
+    for (const path of copy.byPath.keys().filter(isSuperJournal)) {
+      const former = foreignDirectoryOf(copy.disk, path);
+      if (former === undefined) continue;
+      ports.report(
+        `Warning: ${textOfPath(path)} belongs to an unfinished transaction over attached databases in ` +
+          `${
+            textOfPath(former)
+          }. Unless the application still uses that path, SQLite keeps part of the transaction`,
+      );
+    }
+  }
+
+  async #markInUse(): Promise<void> {
+    await this.#state.manifest.markInUse();
+    this.#isInUse = true;
+  }
+
+  /** Reports each problem when it appears and when it is gone. */
+  #notePass(error: unknown): void {
+    const { clock, signal, report } = this.#state.ports;
+    this.#pass = undefined;
+    this.#passedMs = clock.nowMs();
+    if (error instanceof DirectoryError) return void (this.#fatal = error);
+    const problem = error === undefined ? undefined : messageOf(error);
+    if (signal.aborted || (problem === undefined) === (this.#problem === undefined)) return;
+    this.#problem = problem;
+    report(
+      problem === undefined
+        ? "Following the cluster's files again"
+        : `Cannot update the standby's files: ${problem}`,
+    );
+  }
+}

@@ -1,0 +1,228 @@
+import { assertDefined } from "../../../base/assert.ts";
+import { ChunkHashes } from "../chunk_hashes.ts";
+import { compare, type Comparison } from "../differences/comparison.ts";
+import { Download } from "./download.ts";
+import { Entry, stampOf } from "../entry.ts";
+import { ChangedUnderneath, DirectoryError } from "../errors.ts";
+import { PRIVATE } from "../exclusions.ts";
+import type { SetAside } from "../differences/set_aside.ts";
+import { type FileRow, joinPath, parentOf, type Path, textOfPath, TOP, typeOf } from "../stored_format.ts";
+import { Diverged, type Head, type Listing, RANGES_PER_QUERY, type StoredTree } from "./stored_tree.ts";
+import type { Turns } from "../turns.ts";
+import type { WorkingCopy } from "../working_copy.ts";
+
+/** A file waits here between losing its old name and getting its new one. */
+const MOVING = `${PRIVATE}/moving`;
+/** A pass starts again if a file or the database's history changes during it. */
+const ATTEMPTS_MAX = 3;
+
+/**
+ * Makes the working copy equal to the cluster's. It deletes and overwrites only what the cluster has had. A running
+ * owner may add newer chunks during a pass, so only a pass under the lease ends at one instant.
+ */
+export class Follower {
+  /** The working copy has every change up to this version. If it is undefined, the next pass compares all files. */
+  version: number | undefined;
+  readonly #copy: WorkingCopy;
+  readonly #tree: StoredTree;
+  readonly #setAside: SetAside;
+  readonly #turns: Turns;
+  readonly #download: Download;
+
+  constructor(copy: WorkingCopy, tree: StoredTree, setAside: SetAside, turns: Turns, onProgress: () => void) {
+    this.#download = new Download(copy.disk, tree, turns, onProgress);
+    this.#copy = copy;
+    this.#tree = tree;
+    this.#setAside = setAside;
+    this.#turns = turns;
+  }
+
+  /**
+   * Applies the cluster's changes, and sets aside any local ones that it finds.
+   * @param check receives the head before anything is changed
+   */
+  async catchUp(check: (head: Head) => void): Promise<Head> {
+    for (let attempt = 1;; attempt++) {
+      try {
+        const listing = this.version === undefined ? undefined : await this.#tree.listChanges(this.version);
+        if (listing !== undefined) {
+          check(listing.head);
+          const paths = this.#outdated(listing, listing.rows.keys());
+          this.#requireUntouched(paths);
+          await this.#update(listing, paths);
+          return listing.head;
+        }
+        this.version = undefined;
+        const comparison = await compare(this.#copy, this.#tree, this.#turns);
+        check(comparison.listing.head);
+        await this.apply(comparison, "set aside");
+        return comparison.listing.head;
+      } catch (error) {
+        if (!(error instanceof Diverged || error instanceof ChangedUnderneath)) throw error;
+        this.version = undefined;
+        if (attempt === ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+
+  /** Downloads whatever a comparison found missing. Local changes that are kept lose their entries. */
+  async apply(
+    { listing, changes, retouched, unproven }: Comparison,
+    localChanges: "set aside" | "keep",
+  ): Promise<void> {
+    const { rows } = listing;
+    this.version = undefined;
+    const foreign = [...changes.keys(), ...unproven];
+    for (const path of foreign) this.#copy.name(path, undefined);
+    const paths = new Set([...this.#outdated(listing, rows.keys()), ...retouched, ...foreign]);
+    for (const path of this.#copy.byPath.keys()) if (!rows.has(path)) paths.add(path);
+    // Changing a name changes its directory's time.
+    for (const path of [...paths]) if (rows.has(parentOf(path))) paths.add(parentOf(path));
+    await this.#update(
+      listing,
+      [...paths].filter((path) => localChanges === "set aside" || !changes.has(path)),
+    );
+  }
+
+  #outdated({ rows }: Listing, paths: Iterable<Path>): Path[] {
+    return [...paths].filter((path) => !this.#copy.isAt(path, rows.get(path)));
+  }
+
+  /** Only the change time reveals an edit that keeps a file's size and time. The pass itself may change it later. */
+  #requireUntouched(paths: readonly Path[]): void {
+    for (const path of paths) {
+      const [entry, status] = [this.#copy.byPath.get(path), this.#copy.disk.status(path)];
+      if (entry !== undefined && entry.stamp !== (status && stampOf(status))) {
+        throw new ChangedUnderneath(path);
+      }
+    }
+  }
+
+  async #update(listing: Listing, paths: Path[]): Promise<void> {
+    // A directory sorts before its content.
+    paths.sort();
+    const present = paths.filter((path) => listing.rows.get(path) !== undefined);
+    for (const path of present) this.#requireStorable(path, listing);
+    try {
+      if (paths.length > 0) await this.#rename(listing, paths, present);
+      const wanted = [
+        ...new Map(present.map((path) => [this.#copy.byPath.get(path)!, listing.rows.get(path)!])),
+      ];
+      // Directories come last, because their modes may forbid access.
+      wanted.reverse();
+      for (let at = 0; at < wanted.length; at += RANGES_PER_QUERY) {
+        await this.#download.run(wanted.slice(at, at + RANGES_PER_QUERY), this.version ?? 0);
+      }
+    } finally {
+      this.#setAside.finishPass();
+    }
+    this.version = listing.head.version;
+  }
+
+  #requireStorable(path: Path, { rows }: Listing): void {
+    if (this.#copy.isExcluded(path, rows.get(path)!)) {
+      throw new DirectoryError(
+        `${this.#tree.database} stores ${textOfPath(path)}, which this mount keeps local; check its options`,
+      );
+    }
+    const parent = parentOf(path);
+    const type = rows.has(parent) ? typeOf(rows.get(parent)) : this.#copy.byPath.get(parent)?.type;
+    if (parent !== TOP && type !== "directory") {
+      throw this.#tree.corrupt(`${textOfPath(path)} has no directory`);
+    }
+  }
+
+  /** Gives each path its inode, or removes it. A new file is empty afterward. */
+  async #rename({ rows }: Listing, paths: readonly Path[], present: readonly Path[]): Promise<void> {
+    const copy = this.#copy;
+    const wanted = new Set(present.map((path) => rows.get(path)!.inode));
+    const holders = new Map<number, Entry>();
+    for (const [path, row] of rows) {
+      const entry = copy.byPath.get(path);
+      if (entry !== undefined && entry.inode === row?.inode && wanted.has(row.inode)) {
+        holders.set(row.inode, entry);
+      }
+    }
+    await this.#clearMoving();
+    for (const path of paths.toReversed()) {
+      await this.#turns.step();
+      this.#vacate(path, rows.get(path), wanted, holders);
+    }
+    for (const path of present) {
+      await this.#turns.step();
+      if (!copy.byPath.has(path)) this.#create(path, rows.get(path)!, holders);
+    }
+  }
+
+  /** Frees a path unless it already has the right file. */
+  #vacate(
+    path: Path,
+    row: FileRow | undefined,
+    wanted: ReadonlySet<number>,
+    holders: Map<number, Entry>,
+  ): void {
+    const copy = this.#copy;
+    const status = copy.disk.status(path);
+    const entry = copy.byPath.get(path);
+    if (entry !== undefined && !entry.resembles(status)) throw new ChangedUnderneath(path);
+    if (entry !== undefined && entry.inode === row?.inode) return;
+    if (typeOf(status) === "directory") {
+      if (typeOf(row) !== "directory") this.#removeDirectory(path);
+    } else if (entry === undefined) {
+      if (status !== undefined) this.#setAside.move(path);
+    } else if (wanted.has(entry.inode) && !holders.has(entry.inode) && entry.paths.length === 1) {
+      copy.makeDirectories(MOVING);
+      copy.disk.rename(path, `${MOVING}/${entry.inode}`);
+      holders.set(entry.inode, entry);
+    } else {
+      copy.disk.remove(path);
+    }
+    copy.name(path, undefined);
+    // Removing a link changes the stamp of the others.
+    const remaining = entry?.paths[0] === undefined ? undefined : copy.disk.status(entry.paths[0]);
+    if (entry?.resembles(remaining)) entry.accept(remaining);
+  }
+
+  /** Its replicated files are gone by now, but it may hold excluded ones. */
+  #removeDirectory(path: Path): void {
+    const { disk } = this.#copy;
+    for (const [name] of [...disk.list(path)]) this.#setAside.move(joinPath(path, name));
+    disk.removeDirectory(path);
+  }
+
+  #create(path: Path, row: FileRow, holders: Map<number, Entry>): void {
+    const { disk } = this.#copy;
+    const type = typeOf(row)!;
+    const holder = type === "directory" ? undefined : holders.get(row.inode);
+    if (holder !== undefined) {
+      if (holder.type !== type) {
+        throw this.#tree.corrupt(`the links of ${textOfPath(path)} have different types`);
+      }
+      const from = holder.paths[0] ?? `${MOVING}/${row.inode}`;
+      if (!holder.resembles(disk.status(from))) throw new ChangedUnderneath(from);
+      if (holder.paths.length > 0) disk.link(from, path);
+      else disk.rename(from, path);
+    } else if (type === "file") {
+      disk.open(path, "create")[Symbol.dispose]();
+    } else if (type === "symlink") {
+      disk.makeSymlink(path, row.target);
+    } else if (disk.status(path) === undefined) {
+      disk.makeDirectory(path);
+    }
+    const entry = holder ?? Entry.empty(row.inode, type);
+    const hashes = type === "symlink" ? ChunkHashes.ofLink(disk, path) : entry.hashes;
+    entry.accept(assertDefined(disk.status(path), "new file"), hashes);
+    holders.set(row.inode, entry);
+    this.#copy.name(path, entry);
+  }
+
+  /** An interrupted pass may have left files there. The cluster has had them, so they are downloaded again. */
+  async #clearMoving(): Promise<void> {
+    const { disk } = this.#copy;
+    if (disk.status(MOVING) === undefined) return;
+    for (const [name] of disk.list(MOVING)) {
+      await this.#turns.step();
+      disk.remove(`${MOVING}/${name}`);
+    }
+  }
+}

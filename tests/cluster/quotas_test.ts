@@ -1,4 +1,4 @@
-/** Tests that each quota reaches the clients of a real cluster. `core/node/quotas_test.ts` tests the rules. */
+/** Tests that each quota reaches the clients of a real cluster. `tests/node/quotas_test.ts` tests the rules. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { runCommand } from "../support/run_command.ts";

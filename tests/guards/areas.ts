@@ -7,7 +7,7 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "core/log": [],
   "core/sql/journal": ["core/group/concurrent", "net/server/sessions/concurrent_test.ts"],
   "core/group/concurrent": ["core/sql/journal", "net/server/sessions/concurrent_test.ts"],
-  "core/group/fleet": ["core/node/fleet"],
+  "core/group/fleet": ["tests/node/fleet_copies_test.ts"],
   "core/archive": [],
   "core/sql/writer": ["core/sql/rebuilds"],
   "core/sql/rebuilds": [],
@@ -28,5 +28,7 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
 /** Returns the test files and directories that must catch a bug in this source file. */
 export function nearbyTests(file: string): string[] {
   const area = Object.keys(NEARBY_TESTS).find((directory) => file.startsWith(`${directory}/`));
-  return area === undefined ? [file.slice(0, file.lastIndexOf("/"))] : [area, ...NEARBY_TESTS[area] ?? []];
+  if (area !== undefined) return [area, ...NEARBY_TESTS[area] ?? []];
+  const directory = file.slice(0, file.lastIndexOf("/"));
+  return directory === "core/node" ? [directory, "tests/node"] : [directory];
 }

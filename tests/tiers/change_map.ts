@@ -13,12 +13,12 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "bench/": "bench/",
 
   "core/archive/": "archive/ cluster/restored_indexes cluster/fleet_disasters sim/sim_ sim/clone",
-  "core/base/": "core/node/ cluster/limits contracts/ formats/",
+  "core/base/": "core/node/ node/ cluster/limits contracts/ formats/",
   "core/codec/": "core/log/ formats/ cluster/executors",
   "core/executor/":
-    `core/node/ cluster/activity cluster/executors cluster/large_transactions cluster/memory_budget
+    `core/node/ node/ cluster/activity cluster/executors cluster/large_transactions cluster/memory_budget
     cluster/statistics`,
-  "core/group/": "core/node/ sim/sim_ sim/serial",
+  "core/group/": "core/node/ node/ sim/sim_ sim/serial",
   "core/group/branches/": "cluster/branch cluster/undone",
   "core/group/concurrent/": "net/server/sessions/ isolation/ clients/isolation",
   "core/group/fleet/": "cluster/fleet_ sim/fleet",
@@ -30,14 +30,14 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/group/timers/": "cluster/jobs_test",
   "core/group/writes/": "cluster/large_transactions cluster/write_options grpsqlite/ isolation/",
   "core/host/": "contracts/ cluster/executors cluster/surroundings",
-  "core/log/": "core/node/ formats/ sim/sim_ sim/canaries",
+  "core/log/": "core/node/ node/ formats/ sim/sim_ sim/canaries",
   "core/mount/": "mount/ cluster/mount_ sim/mount_",
-  "core/node/": "sim/sim_ sim/bootstrap cluster/queued_writes cluster/upgrade_features cluster/write_",
+  "core/node/": "node/ sim/sim_ sim/bootstrap cluster/queued_writes cluster/upgrade_features cluster/write_",
   "core/node/fleet/": "core/group/fleet/ cluster/fleet_ sim/fleet",
   "core/node/start/": "cluster/bootstrap cluster/members cluster/recover",
-  "core/pages/": "core/group/ core/node/ formats/ sim/sim_ cluster/history",
-  "core/raft/": "core/node/ explore/ paper/ scenarios/ sim/ cluster/members",
-  "core/service/": "core/node/ net/server/ cluster/older_clients",
+  "core/pages/": "core/group/ core/node/ node/ formats/ sim/sim_ cluster/history",
+  "core/raft/": "core/node/ node/ explore/ paper/ scenarios/ sim/ cluster/members",
+  "core/service/": "core/node/ node/ net/server/ cluster/older_clients",
   "core/sql/": "core/executor/ scripts/ cluster/real_data cluster/temporary",
   "core/sql/journal/": "net/server/sessions/ isolation/ sim/serial",
   "core/sql/procedures/":
@@ -46,7 +46,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/sql/rebuilds/": "clients/migrations clients/rebuilds cluster/scripts",
   "core/sql/recording/": "core/group/live/ cluster/live_queries",
   "core/sql/vectors/": "clients/vectors",
-  "core/sql/writer/": "core/sql/ core/node/ cluster/large_transactions cluster/scripts",
+  "core/sql/writer/": "core/sql/ core/node/ node/ cluster/large_transactions cluster/scripts",
   "core/sql_text/": "core/sql/ net/server/sessions/ scripts/",
 
   "net/cli/": "cluster/command_line cluster/special_files",

@@ -76,7 +76,7 @@ Deno.test("only costly process tests take turns, and each gets its turn", () => 
   const always = [
     ...CORE_FILES,
     "tests/sim/sim_soak.ts",
-    "core/node/corruption_test.ts",
+    "tests/node/corruption_test.ts",
     "tests/cluster/line_test.ts",
   ];
   deepStrictEqual(always.filter((file) => omissions.flat().includes(file)), []);

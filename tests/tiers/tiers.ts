@@ -5,7 +5,7 @@ export const TIERS = ["first", "ci", "extended"] as const;
 export type Tier = typeof TIERS[number];
 
 export const OTHER_TIERS: string = "The first tier omits the slower tests. To run them:\n" +
-  "  deno task test core/node   # every test in one directory or file\n" +
+  "  deno task test tests/node  # every test in one directory or file\n" +
   "  .ci/run --since main       # the tests for your change\n" +
   "  .ci/run                    # everything that a change must pass";
 
@@ -28,7 +28,7 @@ const CI_TOGETHER: Placement = { tier: "ci", runs: "together" };
 
 /** The first pattern that matches a file's path applies. */
 const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
-  [/^(core|tests\/explore|tests\/sim)\/.*_soak\.ts$/, { tier: "ci", runs: "background" }],
+  [/^(core|tests\/(explore|node|sim))\/.*_soak\.ts$/, { tier: "ci", runs: "background" }],
   [/^(bench|tests\/(build|cluster|grpsqlite))\/.*_soak\.ts$/, CI],
   [/^tests\/cluster\/main_job_test\.ts$/, { tier: "first", runs: "alone" }],
   // Almost any change can break the repository's rules or outdate the generated reference.
@@ -48,7 +48,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
   [/\/(dump_database|program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
   [/^(core|net)\/.*_test\.ts$/, BY_COST],
-  [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|paper|scenarios)\/.*_test\.ts$/, BY_COST],
+  [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|node|paper|scenarios)\/.*_test\.ts$/, BY_COST],
   [/^tests\/(guards|releases|scripts|sim|support)\/.*_test\.ts$/, BY_COST],
 ];
 

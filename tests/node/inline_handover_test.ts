@@ -1,0 +1,266 @@
+/** Tests that a write transaction behaves the same on the main thread, in an executor, and across a handover. */
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { metric, NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
+import { SeededRandom } from "../support/seeded_random.ts";
+import type { NodeError } from "../../core/base/errors.ts";
+import type { Transaction } from "../../core/service/sql.ts";
+import type { ClientState, SqlParameter } from "../../core/sql/values.ts";
+
+type Step = readonly [sql: string, ...parameters: SqlParameter[]];
+
+const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
+const SCHEMA = [
+  "CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE)",
+  "CREATE TABLE child (id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES t DEFERRABLE INITIALLY DEFERRED, v)",
+  "CREATE TABLE audit (child REFERENCES child ON DELETE CASCADE, what)",
+  `CREATE TRIGGER audited AFTER INSERT ON child WHEN new.parent NOTNULL BEGIN
+    INSERT INTO audit VALUES (new.id, json_object('parent', new.parent));
+    SELECT CASE new.parent WHEN 10 THEN RAISE(FAIL, 'f') WHEN 11 THEN RAISE(ABORT, 'a') WHEN 12 THEN RAISE(IGNORE) END;
+  END`,
+];
+const INSERT = "INSERT INTO t (v) VALUES (?) RETURNING id, v";
+const ALL = "SELECT id, v FROM t";
+/** Changes nothing, and needs an executor. */
+const HANDOVER: Step = ["SELECT upper(trim('a'))"];
+
+class Cluster extends NodeCluster implements AsyncDisposable {
+  static async open(tuning: NodeTuning = {}, databases = ["main"]): Promise<Cluster> {
+    const cluster = await new Cluster(1, { inline: { isEager: true }, ...tuning }).addVoters(1);
+    for (const database of databases) for (const sql of SCHEMA) await cluster.execute(sql, database);
+    return cluster;
+  }
+
+  get inlineCount(): number {
+    return metric(this.node(1), "short_writes_total");
+  }
+
+  begin(database = "main", client?: ClientState): Promise<Transaction> {
+    return this.finish(
+      this.node(1).beginTransaction(database, { access: "write", timeoutMs: 10_000, client }),
+    );
+  }
+
+  async run(open: Transaction, [sql, ...parameters]: Step): Promise<{ rows?: unknown[][] }> {
+    if (sql === "COMMIT") return await this.finish(open.commit(10_000).then(() => ({})));
+    const { bytes } = await this.finish(open.run({ sql, parameters }, OPTIONS));
+    return JSON.parse(`{${new TextDecoder().decode(bytes)}}`);
+  }
+
+  /** Returns the result or error of each step except `HANDOVER`. Rolls back unless a step commits. */
+  async transact(steps: readonly Step[], database = "main", client?: ClientState): Promise<unknown[]> {
+    const open = await this.begin(database, client);
+    const results = [];
+    for (const step of steps) {
+      const result = await this.run(open, step).catch(({ code, message }: NodeError) => ({ code, message }));
+      if (step !== HANDOVER) results.push({ sql: step[0], ...result, isOpen: open.isOpen });
+    }
+    await this.finish(open.rollback());
+    return results;
+  }
+
+  /** Gets the statements approved, so that the next transaction begins on the main thread. */
+  async warm(steps: readonly Step[], database = "main"): Promise<void> {
+    for (let round = 0; round < 3; round++) await this.transact(steps, database);
+  }
+
+  /** Omits the file header, which contains the log index. */
+  async pages(database: string): Promise<Buffer> {
+    const { chunks } = await this.finish(this.node(1).backup(database, 10_000));
+    return Buffer.concat(await this.finish(Array.fromAsync(chunks))).subarray(100);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+function randomSteps(random: SeededRandom): Step[] {
+  const key = () => random.integer(1, 12);
+  const savepoints: string[] = [];
+  const savepoint = (): Step => [`SAVEPOINT "${savepoints[savepoints.length] = `s${random.word()}_x`}"`];
+  const short: (() => Step)[] = [
+    () => [INSERT, key()],
+    () => ["INSERT OR FAIL INTO t (v) VALUES (?), (?)", random.word(), key()],
+    () => ["UPDATE OR ROLLBACK t SET v = ? WHERE id = ?", key(), key()],
+    () => ["REPLACE INTO t VALUES (?, ?)", key(), key()],
+    () => ["DELETE FROM t WHERE id = ?", key()],
+    () => ["INSERT INTO child (parent, v) VALUES (?, ?)", key(), random.bytes(random.pick([1, 5_000]))],
+    () => ["DELETE FROM child WHERE parent <> ?", key()],
+    () => [ALL],
+    () => [INSERT],
+    savepoint,
+    () => savepoints.length === 0 ? savepoint() : [`ROLLBACK TO SAVEPOINT "${savepoints.at(-1)}"`],
+    () => savepoints.length === 0 ? savepoint() : [`RELEASE "${savepoints.pop()}"`],
+  ];
+  const others: Step[] = [
+    ["SELECT last_insert_rowid(), changes()"],
+    ["INSERT INTO child (parent, v) VALUES (?, ?)", null, "x".repeat(20_000)],
+    ["CREATE TEMP TABLE t (id INTEGER PRIMARY KEY, v)"],
+    ["PRAGMA defer_foreign_keys = ON"],
+    ["RELEASE missing"],
+  ];
+  const step = () => random.chance(0.06) ? random.pick(others) : random.pick(short)();
+  const steps = Array.from({ length: random.integer(1, 10) }, step);
+  // A commit that violates a deferred foreign key leaves the transaction open.
+  const end: Step[] = [["COMMIT"], ["DELETE FROM child WHERE parent <> ?", 0], ["COMMIT"]];
+  return random.chance(0.8) ? [...steps, ...end] : steps;
+}
+
+Deno.test("inline, handed-over and executor-only transactions have the same results and pages", async () => {
+  await using cluster = await Cluster.open({}, ["executor", "inline", "moved"]);
+  const seedCount = 150;
+  for (let seed = 1; seed <= seedCount; seed++) {
+    const random = new SeededRandom(seed);
+    const steps = randomSteps(random);
+    const client = { foreignKeys: random.chance(0.8), lastInsertRowid: seed, changes: seed % 7 };
+    const expected = await cluster.transact([HANDOVER, ...steps], "executor", client);
+    const pages = await cluster.pages("executor");
+    const moved = steps.toSpliced(random.integer(1, steps.length), 0, HANDOVER);
+    for (const [database, own] of Object.entries({ inline: steps, moved })) {
+      await cluster.transact([[ALL]], database);
+      deepStrictEqual(await cluster.transact(own, database, client), expected);
+      ok(pages.equals(await cluster.pages(database)), `seed ${seed}: the pages of ${database} differ`);
+    }
+  }
+  const { inlineCount, handoverCount } = cluster;
+  ok(inlineCount > seedCount / 4 && handoverCount > seedCount / 2, `${inlineCount}, ${handoverCount}`);
+});
+
+Deno.test("a handover keeps the times, random values and random rowids that a transaction returned", async () => {
+  await using cluster = await Cluster.open();
+  for (const value of ["julianday('now')", "random()", "'after the last rowid'"]) {
+    const step: Step = [`INSERT INTO t (v) VALUES (${value}) RETURNING id, v`];
+    await cluster.execute("DELETE FROM t");
+    if (value.includes("rowid")) await cluster.execute("INSERT INTO t VALUES (9223372036854775807, NULL)");
+    await cluster.warm([step]);
+    const [open, before] = [await cluster.begin(), cluster.handoverCount];
+    await cluster.run(open, ["SAVEPOINT s"]);
+    const { rows } = await cluster.run(open, step);
+    await cluster.advance(100);
+    await cluster.run(open, HANDOVER);
+    await cluster.run(open, ["COMMIT"]);
+    deepStrictEqual(await cluster.rows(1, `${ALL} WHERE v NOTNULL`), rows);
+    strictEqual(cluster.handoverCount, before + 1, value);
+  }
+});
+
+Deno.test("a handover keeps a blob whose buffer was reused, and survives a cancellation", async () => {
+  await using cluster = await Cluster.open();
+  const blob = new Uint8Array([1]);
+  await cluster.warm([[INSERT, blob]]);
+  const open = await cluster.begin();
+  await cluster.run(open, [INSERT, blob]);
+  ok(
+    !(open.run({ sql: "SAVEPOINT s", parameters: [] }, OPTIONS) instanceof Promise),
+    "a step is synchronous",
+  );
+  blob[0] = 2;
+  const sql =
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1e6) SELECT max(i) FROM n";
+  const controller = new AbortController();
+  const stopped = open.run({ sql, parameters: [] }, { ...OPTIONS, signal: controller.signal });
+  controller.abort();
+  await rejects(cluster.finish(stopped), { code: "cancelled" });
+  await cluster.run(open, ["COMMIT"]);
+  deepStrictEqual([await cluster.rows(1, "SELECT hex(v) FROM t"), cluster.handoverCount], [[["01"]], 1]);
+});
+
+for (const [loss, isSurvived] of [["killed once", true], ["killed each time", false], ["crashed", false]]) {
+  Deno.test(`a transaction is atomic if its executor is lost during the handover (${loss})`, async () => {
+    await using cluster = await Cluster.open();
+    await cluster.warm([[INSERT, 0]]);
+    const open = await cluster.begin();
+    await cluster.run(open, [INSERT, "inline"]);
+    let runCount = 0;
+    cluster.isDeadly = () => {
+      if (loss === "crashed") return true;
+      if (loss === "killed once" && runCount++ > 0) return false;
+      throw new Error("Killed through no fault of the statement");
+    };
+    const moved = cluster.run(open, ["INSERT INTO t (v) VALUES (lower(trim('MOVED')))"]);
+    if (isSurvived) await moved.then(() => cluster.run(open, ["COMMIT"]));
+    else await rejects(moved, { code: "engine_failed" });
+    strictEqual(open.isOpen, false);
+    ok(cluster.handoverCount > (loss === "crashed" ? 0 : 1));
+    cluster.isDeadly = () => false;
+    // The next transaction must not inherit the journal.
+    await cluster.transact([[INSERT, "next"], HANDOVER, ["COMMIT"]]);
+    const rows = await cluster.rows(1, "SELECT v FROM t ORDER BY id");
+    deepStrictEqual(rows.flat(), isSurvived ? ["inline", "moved", "next"] : ["next"]);
+  });
+}
+
+Deno.test("a transaction with too many statements, parameters or pages commits in an executor", async () => {
+  await using cluster = await Cluster.open();
+  await cluster.execute("INSERT INTO child (v) VALUES (zeroblob(15000))");
+  const add = "INSERT INTO child (v) VALUES (?)";
+  const copy = "INSERT INTO child (v) SELECT v FROM child WHERE id = 1";
+  const cases: [Step, number][] = [[[add, 1], 130], [[add, "x".repeat(15_000)], 10], [[copy], 80]];
+  for (const [step, count] of cases) {
+    await cluster.warm([step]);
+    await cluster.transact([...Array(count).fill(step), ["COMMIT"]]);
+  }
+  deepStrictEqual([cluster.inlineCount, cluster.handoverCount], [0, 3]);
+  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM child"), [[221]]);
+});
+
+Deno.test("transactions that exceed the main thread's memory together are handed over", async () => {
+  const databases = ["a", "b", "c", "d", "e", "f"];
+  await using cluster = await Cluster.open({ sessionBytesMax: 900 * 1024 }, databases);
+  const transactions = [];
+  for (const database of databases) {
+    await cluster.warm([[INSERT, 0]], database);
+    await cluster.advance(100);
+    transactions.push(await cluster.begin(database));
+    await cluster.run(transactions.at(-1)!, [INSERT, database]);
+  }
+  for (const open of transactions) await cluster.run(open, ["COMMIT"]);
+  for (const database of databases) {
+    deepStrictEqual(await cluster.rows(1, ALL, { database }), [[1, database]]);
+  }
+  ok(cluster.handoverCount > 0 && cluster.inlineCount > 0);
+});
+
+Deno.test("a session moves only after a streak of short transactions, which grows after a brief stay", async () => {
+  await using cluster = await Cluster.open({ inline: {} });
+  let value = 0;
+  const round = async (count: number): Promise<number> => {
+    const before = cluster.inlineCount;
+    while (count-- > 0) {
+      await cluster.transact([[`SAVEPOINT s${++value}`], [INSERT, value], [`RELEASE s${value}`], ["COMMIT"]]);
+    }
+    await cluster.transact([[INSERT, 0], HANDOVER]);
+    await cluster.advance(10_000, 100);
+    return cluster.inlineCount - before;
+  };
+  deepStrictEqual([await round(30), await round(40), await round(40)], [0, 8, 0]);
+  strictEqual(cluster.handoverCount, 1);
+});
+
+Deno.test("transactions bring a session back sooner than batches do", async () => {
+  await using cluster = await Cluster.open({ inline: {} });
+  const sql = "INSERT INTO child (v) VALUES (1)";
+  const inlined = async (
+    count: number,
+    work = (): Promise<unknown> => cluster.transact([[sql], ["COMMIT"]]),
+  ) => {
+    const before = cluster.inlineCount;
+    while (count-- > 0) await work();
+    return cluster.inlineCount - before;
+  };
+  ok(await inlined(110) > 64);
+  await cluster.transact([[sql], HANDOVER]);
+  strictEqual(await inlined(32), 0);
+  await cluster.advance(1_000, 100);
+  deepStrictEqual([await inlined(1, () => cluster.execute(sql)), await inlined(1)], [0, 1]);
+});
+
+Deno.test("transactions stay on the main thread across WAL checkpoints", async () => {
+  await using cluster = await Cluster.open();
+  const steps: Step[] = [["INSERT INTO child (v) VALUES (?)", new Uint8Array(15_000)], ["COMMIT"]];
+  await cluster.warm(steps);
+  const before = cluster.inlineCount;
+  for (let count = 0; count < 80; count++) await cluster.transact(steps);
+  strictEqual(cluster.inlineCount - before, 80);
+});

@@ -46,6 +46,7 @@ files is mounted by web1: files at version 9, 1 file in .walraft/set-aside
   standby: web2: files at version 7, 2 versions behind
   databases: files, shop
   Its size quota recently rejected a commit; see walraft quota
+shop is mounted by web1: files at version 9, 1 file in .walraft/set-aside
 main is mounted by old1
   standby: old2: current
 `;

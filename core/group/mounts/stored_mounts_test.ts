@@ -48,14 +48,15 @@ Deno.test("status lists each running or stopped mount once, through a follower",
     equal(
       await status(),
       `shop is mounted by web1: files at version 9\n  standby: b: files at version 9, current
-  standby: c: files at version 7, 2 versions behind\n  standby: d: catching up\n${contents}main is mounted by web1\n`,
+  standby: c: files at version 7, 2 versions behind\n  standby: d: catching up\n${contents}files is mounted by web1: files at version 9
+main is mounted by web1\n`,
     );
     match(formatActivity(await client.database("shop").activity(), undefined), / mount +mounted /);
 
     await Promise.all([alone.release(), shop.release()]);
     await client.database("main").branch("copy");
     await client.database("main").rollback({ to: "copy" });
-    const stopped = "stopped: it is not mounted, and rejects SQL writes\n";
+    const stopped = "stopped: it has no owner, and rejects SQL writes\n";
     equal(await status(), `shop is ${stopped}${contents}main is ${stopped}`);
     await client.database("main").unmark();
     deepStrictEqual(await readStoredMounts(client, { prefix: "main", limit: 1 }, signal), []);

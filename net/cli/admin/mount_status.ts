@@ -47,7 +47,10 @@ export function formatMounts(mounts: readonly Mount[]): string {
   return mounts.flatMap(linesOf).map((line) => `${visible(line)}\n`).join("");
 }
 
-/** A mount is listed under its first named database. */
+/**
+ * A mount is listed under its first named database. Scripts search for "NAME is mounted", so each database of a running
+ * mount has such a line, and a stopped mount's line avoids the word.
+ */
 function linesOf(mount: Mount): string[] {
   const { databases, owner, filesDatabase, named, unnamed = [], standbys = [] } = mount;
   const name = databases.find((each) => each !== filesDatabase) ?? filesDatabase;
@@ -57,16 +60,17 @@ function linesOf(mount: Mount): string[] {
       : named.find((each) => each.database === database)?.path;
     return content === undefined ? database : `${database} (${content})`;
   }).join(", ");
+  const mounted = `is mounted by ${owner}${formatFacts(factsOf(mount))}`;
+  const others = owner === undefined ? [] : databases.filter((each) => each !== name);
   return [
-    owner === undefined
-      ? `${name} is stopped: it is not mounted, and rejects SQL writes`
-      : `${name} is mounted by ${owner}${formatFacts(factsOf(mount))}`,
+    `${name} ${owner === undefined ? "is stopped: it has no owner, and rejects SQL writes" : mounted}`,
     ...standbys.map((each) =>
       `  standby: ${each.name}${formatFacts([...factsOf(each), describeLag(mount, each)])}`
     ),
     ...contents === name ? [] : [`  databases: ${contents}`],
     ...unnamed.length === 0 ? [] : [`  SQLite databases among its files: ${describeUnnamed(unnamed)}`],
     ...mount.atQuota ? ["  Its size quota recently rejected a commit; see walraft quota"] : [],
+    ...others.map((database) => `${database} ${mounted}`),
   ];
 }
 

@@ -23,6 +23,7 @@ export interface MountOptions {
   /** If it is empty, the mount runs until it receives a signal. */
   readonly command: readonly string[];
   readonly user?: UserOption | undefined;
+  readonly tokenFile?: { readonly path: string };
   readonly imports: boolean;
   readonly allowsOthers: boolean;
   /** How long to try to reach the cluster at startup. */
@@ -36,7 +37,10 @@ export interface MountContext {
   readonly cluster: Mounts;
   readonly queries: ClusterQueries;
   report(message: string): void;
-  /** Aborted with the name of SIGINT or SIGTERM, or with another reason if the launcher was killed. */
+  /**
+   * Aborted with the name of SIGINT or SIGTERM, or with another reason if the launcher was killed. SIGQUIT also aborts
+   * a mount whose command has not started.
+   */
   readonly signal: AbortSignal;
 }
 

@@ -11,10 +11,11 @@ import { ownerIn, waitForLease } from "./mount_lease.ts";
 import { type MountContext, type MountOptions, recordOf } from "./mount_options.ts";
 import { MountPlan } from "./mount_plan.ts";
 import { openReplica } from "./open_replica.ts";
-import { serveMount } from "./serve_mount.ts";
+import { serveMount, type StartCommand } from "./serve_mount.ts";
 import { retryStart } from "./slow_cluster.ts";
+import { SupervisedCommand } from "./supervised_command.ts";
 import { bootTimeMs } from "./system/libc.ts";
-import { catchUserSignal } from "./system/signals.ts";
+import { catchUserSignal, QuitSignal } from "./system/signals.ts";
 import { UnreplicatedDatabases } from "./unreplicated_databases.ts";
 
 /** A mount's databases share this much page cache, in addition to the kernel's. */
@@ -25,11 +26,21 @@ const COLLECT_EVERY_MS = 100;
 const NO_FILES_WARNING = "Warning: without --files, the directory's other files stay on this machine, so " +
   "keys, accounts and uploads that are stored there will not survive a takeover";
 
-/** Runs a mount until it ends, and returns the exit code. */
-export async function runMount(options: MountOptions, context: MountContext): Promise<number> {
+/**
+ * Runs a mount until it ends, and returns the exit code.
+ * @param onQuit aborts the context's signal
+ */
+export async function runMount(
+  options: MountOptions,
+  context: MountContext,
+  onQuit: () => void,
+): Promise<number> {
   catchUserSignal();
+  const quit = new QuitSignal(onQuit);
   const user = options.user && new CommandUser(options.user);
-  await user?.check();
+  await user?.prepare(options, context.report);
+  const startCommand: StartCommand = (directory) =>
+    quit.handOver(() => SupervisedCommand.start(options.command, directory, user));
   const directory = claimDirectory(options.directory, { mayCreate: true });
   user?.claimIfNew(directory);
   // A standby must learn now that it cannot mount, and not during a takeover.
@@ -40,7 +51,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
     let plan: MountPlan | undefined;
     return await retryStart(context, async (watched, onServe) => {
       plan = new MountPlan(plan?.directory ?? directory, options, watched);
-      await using mount = new Mount(plan, options, user, watched, onServe);
+      await using mount = new Mount(plan, options, startCommand, watched, onServe);
       return await mount.run();
     });
   } finally {
@@ -51,7 +62,7 @@ export async function runMount(options: MountOptions, context: MountContext): Pr
 class Mount implements AsyncDisposable {
   readonly #plan: MountPlan;
   readonly #options: MountOptions;
-  readonly #user: CommandUser | undefined;
+  readonly #startCommand: StartCommand;
   readonly #context: MountContext;
   readonly #onServe: () => void;
   readonly #unreplicated: UnreplicatedDatabases | undefined;
@@ -62,14 +73,14 @@ class Mount implements AsyncDisposable {
   constructor(
     plan: MountPlan,
     options: MountOptions,
-    user: CommandUser | undefined,
+    startCommand: StartCommand,
     context: MountContext,
     onServe: () => void,
   ) {
     this.#onServe = onServe;
     this.#plan = plan;
     this.#options = options;
-    this.#user = user;
+    this.#startCommand = startCommand;
     this.#context = context;
     if (options.ordinaryFiles === undefined) {
       this.#unreplicated = new UnreplicatedDatabases(context.report, bootTimeMs);
@@ -166,7 +177,7 @@ class Mount implements AsyncDisposable {
       { directory: plan.directory, replicas, guard, onWrite },
       lease,
       this.#options,
-      this.#user,
+      this.#startCommand,
       this.#context,
     );
     await files?.finish();

@@ -1,8 +1,7 @@
 import type { Lease } from "../../core/mount/lease.ts";
 import { type AttachedFiles, Attachment } from "./attachment.ts";
-import type { CommandUser } from "./command_user.ts";
 import type { MountContext, MountOptions } from "./mount_options.ts";
-import { SupervisedCommand } from "./supervised_command.ts";
+import type { SupervisedCommand } from "./supervised_command.ts";
 import { onSignal } from "./system/signals.ts";
 
 /** How long the command's other processes may take to stop after it has exited. */
@@ -10,12 +9,15 @@ const EXIT_GRACE_MS = 10_000;
 /** The same after a failure. It is less than the part of a lease that the owner leaves unused. */
 const FAILURE_GRACE_MS = 1_000;
 
+/** @param directory the working directory, if it must be entered again because the mount now covers it */
+export type StartCommand = (directory: string | undefined) => Promise<SupervisedCommand>;
+
 /** Mounts the directory and runs the command. When this function ends, both are gone. */
 export async function serveMount(
   files: AttachedFiles,
   lease: Lease,
   options: MountOptions,
-  user: CommandUser | undefined,
+  startCommand: StartCommand,
   context: MountContext,
 ): Promise<number> {
   const { directory } = files;
@@ -33,12 +35,7 @@ export async function serveMount(
     () => new Error(`${directory.path} was unmounted, so the command was stopped; start the mount again`),
     (error: Error) => error,
   );
-  return await supervise(
-    await SupervisedCommand.start(options.command, covered, user),
-    failure,
-    lease,
-    context,
-  );
+  return await supervise(await startCommand(covered), failure, lease, context);
 }
 
 function describe({ files, ordinaryFiles }: MountOptions): string {

@@ -23,13 +23,18 @@ const PROCESS_SIGNALS = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 /** Reads a process group's ID, and kills the group when the input closes, as it does if the mount is killed. */
 const WATCHDOG = 'trap "" HUP INT TERM; read group || exit; read end; kill -KILL "-$group" 2>/dev/null';
 
-/** Throws unless the program exists, so that a standby does not find out during a takeover. It may be in the mount. */
-export async function requireProgram(program: string): Promise<void> {
+/** Returns the path of a program that this process can run. It may be in the mount. */
+export async function findProgram(program: string): Promise<string | undefined> {
   const directories = (Deno.env.get("PATH") ?? "/bin:/usr/bin").split(":");
   const paths = program.includes("/")
     ? [program]
     : directories.map((directory) => `${directory || "."}/${program}`);
-  for (const path of paths) if (await libc.accessLater(cString(toRaw(path)), X_OK) === 0) return;
+  for (const path of paths) if (await libc.accessLater(cString(toRaw(path)), X_OK) === 0) return path;
+}
+
+/** Throws unless the program exists, so that a standby does not find out during a takeover. */
+export async function requireProgram(program: string): Promise<void> {
+  if (await findProgram(program) !== undefined) return;
   throw new Error(`Cannot run ${program}: it is missing or not executable; check its name and PATH`);
 }
 

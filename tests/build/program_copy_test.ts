@@ -15,7 +15,7 @@ const CONTAINER = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh"
   'mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; exec chroot "$0" /opt/walraft/walraft "$@"',
 );
 const PROBE = `cd /data; b=/busybox; $b id; $b stat -c %u:%g .; echo $HOME $LD_PRELOAD
-  $b grep -E 'Cap|NoNewPrivs' /proc/self/status | $b cut -f 2 | $b sort -u
+  $b grep -E 'Cap(Inh|Prm|Eff|Amb)|NoNewPrivs' /proc/self/status | $b cut -f 2 | $b sort -u
   $b cat /secret 2>&1; $b touch /opt/walraft/new 2>&1; echo text > file`;
 
 Deno.test(

@@ -54,4 +54,4 @@ const context = {
   report: console.error,
   signal: stopped.signal,
 };
-Deno.exit(await runMount(options, context));
+Deno.exit(await runMount(options, context, () => {}));

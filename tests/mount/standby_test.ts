@@ -3,7 +3,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { script, sqlite } from "./connections.ts";
-import { lacksFuse, MountProcess, type MountSettings } from "./mount_process.ts";
+import { lacksFuse, MOUNT_LAUNCHER, MountProcess, type MountSettings } from "./mount_process.ts";
 
 const ignore = await lacksFuse();
 const ADMIN = "an-admin-token-of-some-length";
@@ -68,6 +68,24 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     standby.fault = "expire";
     await owner.stop();
     await standby.logged(/Starting again.*injected expiry.*Mounted/s);
+  },
+  async "SIGQUIT stops a standby, and an owner forwards it"(cluster) {
+    const args = [
+      "--",
+      "sh",
+      "-c",
+      "ulimit -c 0; trap 'echo got QUIT' QUIT; echo started; while :; do sleep 0.1; done",
+    ];
+    await using owner = await MountProcess.start(cluster, "quit", { env, args });
+    // As in a container's first process, the signal has no effect without a handler.
+    const launcher = ["sh", "-c", 'trap "" QUIT; exec "$@"', "sh", ...MOUNT_LAUNCHER];
+    await using standby = await startStandby(cluster, "quit", { directory: "quit-b", launcher, args });
+    strictEqual(await standby.stop("SIGQUIT"), 0);
+    await owner.logged(/^started/m);
+    owner.signal("SIGQUIT");
+    await owner.logged(/got QUIT/);
+    await sqlite(owner.file, "CREATE TABLE t (x)");
+    strictEqual(await owner.stop(), 143);
   },
   async "a standby names each owner that it waits for"(cluster) {
     await using owner = await MountProcess.start(cluster, "named", { env });

@@ -24,11 +24,13 @@ export function startMount(
   options: MountOptions & ConnectionOptions,
   context: ClientContext,
 ): Promise<number> {
+  const quit = new AbortController();
+  const onQuit = (): void => quit.abort("SIGQUIT");
   return withMountContext(
     "mount",
     options,
-    context,
-    async (mount) => (await import("../../mount/run_mount.ts")).runMount(options, mount),
+    { ...context, signal: AbortSignal.any([context.signal, quit.signal]) },
+    async (mount) => (await import("../../mount/run_mount.ts")).runMount(options, mount, onQuit),
   );
 }
 

@@ -25,6 +25,28 @@ export function discardUserSignal(): void {
   libc.alarm(0);
 }
 
+/**
+ * Handles SIGQUIT until the command starts. Many images name it as their stop signal, and Linux discards it if a
+ * container's first process has no handler. Like SIGINT, it is handled even if a shell's `&` has disabled it.
+ */
+export class QuitSignal {
+  readonly #wasIgnored = isIgnored("SIGQUIT");
+  readonly #listener: () => void;
+
+  constructor(listener: () => void) {
+    this.#listener = listener;
+    Deno.addSignalListener("SIGQUIT", listener);
+  }
+
+  /** Runs `start`, which installs its own handler. If the caller ignored the signal, the command ignores it too. */
+  async handOver<T>(start: () => Promise<T>): Promise<T> {
+    if (this.#wasIgnored) libc.signal(constants.signals.SIGQUIT, Deno.UnsafePointer.create(SIG_IGN));
+    const started = await start();
+    Deno.removeSignalListener("SIGQUIT", this.#listener);
+    return started;
+  }
+}
+
 /** Returns a `sigset_t`. */
 export function signalSet(signal: Signal): BigUint64Array<ArrayBuffer> {
   const set = new BigUint64Array(16);
@@ -39,7 +61,11 @@ export function onSignal(signal: Signal, listener: () => void): void {
       if (libc.alarm(0) > 0) listener();
     }, POLL_MS));
   }
+  if (!isIgnored(signal)) Deno.addSignalListener(signal, listener);
+}
+
+function isIgnored(signal: Signal): boolean {
   const action = new BigUint64Array(32);
   libc.sigaction(constants.signals[signal], null, action);
-  if (action[0] !== SIG_IGN) Deno.addSignalListener(signal, listener);
+  return action[0] === SIG_IGN;
 }

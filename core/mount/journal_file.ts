@@ -8,11 +8,8 @@ import { PageSet } from "./page_set.ts";
 import type { RangeLock } from "./range_locks.ts";
 import type { RejectedPages } from "./rejected_pages.ts";
 import { NotPermitted, SideFile } from "./side_file.ts";
-import { uint32At } from "./wal_format.ts";
-
-/** https://sqlite.org/fileformat2.html#the_rollback_journal */
-const MAGIC: readonly number[] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
-const PAGE_NUMBER_BYTES = 4;
+import { uint32At } from "./sqlite_format/file_bytes.ts";
+import { hasJournalMagic, JOURNAL_MAGIC, PAGE_NUMBER_BYTES } from "./sqlite_format/journal_format.ts";
 
 /**
  * A rollback journal. The commit point is the call that invalidates it: deleting it, truncating it or zeroing its
@@ -70,9 +67,9 @@ export class JournalFile extends SideFile {
 
   override write(at: number, bytes: Uint8Array, origin: Origin): MaybePromise<void> {
     this.#admit(origin);
-    const hasMagic = MAGIC.every((byte, i) => byte === bytes[i]);
+    const hasMagic = hasJournalMagic(bytes);
     // The magic alone ends a super-journal's name. SQLite would then ignore an error at the commit point.
-    if (hasMagic && bytes.length === MAGIC.length) {
+    if (hasMagic && bytes.length === JOURNAL_MAGIC.length) {
       throw new NotPermitted(
         "one transaction cannot write several attached databases atomically; use separate transactions, or WAL mode",
       );

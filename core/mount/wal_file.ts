@@ -11,14 +11,14 @@ import type { RangeLock } from "./range_locks.ts";
 import type { RejectedPages } from "./rejected_pages.ts";
 import type { PageTransaction, RemoteDatabase } from "./remote_database.ts";
 import { NotPermitted, SideFile } from "./side_file.ts";
+import { uint32At } from "./sqlite_format/file_bytes.ts";
 import {
   FRAME_HEADER_BYTES,
   FrameHeader,
   sealFrame,
-  uint32At,
   WAL_HEADER_BYTES,
   WalHeader,
-} from "./wal_format.ts";
+} from "./sqlite_format/wal_format.ts";
 
 /** Sealing yields after this many frames, so that a large WAL does not delay the lease's renewal. */
 const FRAMES_PER_TURN = 256;
@@ -254,7 +254,7 @@ export class WalFile extends SideFile {
       const previous = this.#sealed === 0
         ? header
         : this.stored(start - this.#frameBytes, FRAME_HEADER_BYTES);
-      sealFrame(frame, header, previous);
+      sealFrame(frame, header, previous.subarray(-8));
       this.storage.writeAt(frame.subarray(0, FRAME_HEADER_BYTES), start);
       if (++this.#sealed % FRAMES_PER_TURN === 0) await sleep(this.#remote.lease.ports.clock, 0);
     }

@@ -1,5 +1,7 @@
 import { RecentMap } from "../../core/base/collections/recent_map.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
+import { hasJournalMagic } from "../../core/mount/sqlite_format/journal_format.ts";
+import { hasWalMagic } from "../../core/mount/sqlite_format/wal_format.ts";
 import { HEADER_BYTES, pageSizeOf } from "../../core/pages/database_header.ts";
 
 /** The scan is only for a warning, so a directory of uploads must not delay the start. */
@@ -10,9 +12,6 @@ const PERIOD_MS = 3_600_000;
 /** This bounds the memory. An evicted database can be reported again. */
 const REMEMBERED_MAX = 1_000;
 
-/** The first bytes of a WAL or a journal, in hex. They reveal an encrypted database too. */
-const SIDE_MAGIC = /^(377f068[23]|d9d505f920a163d7)/;
-const SIDE_MAGIC_BYTES = 8;
 const SIDE_SUFFIX = /-(wal|journal)$/;
 
 /** Warns about the SQLite databases that stay on the local disk, once each. */
@@ -65,7 +64,8 @@ export class UnreplicatedDatabases {
 
 function databaseOf(header: Uint8Array, pathOf: () => string | undefined): string | undefined {
   if (pageSizeOf(header) !== undefined) return pathOf();
-  const path = SIDE_MAGIC.test(header.subarray(0, SIDE_MAGIC_BYTES).toHex()) ? pathOf() : undefined;
+  // A WAL or a journal reveals an encrypted database too.
+  const path = hasWalMagic(header) || hasJournalMagic(header) ? pathOf() : undefined;
   return path !== undefined && SIDE_SUFFIX.test(path) ? path.replace(SIDE_SUFFIX, "") : undefined;
 }
 

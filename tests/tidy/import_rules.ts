@@ -31,6 +31,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/group/": GROUP,
   "core/node/": `${GROUP} core/service/request_keys.ts core/service/transaction_wrapper.ts`,
   "core/mount/": "core/pages/database_header.ts type:core/service/",
+  "core/mount/sqlite_format/": "",
   "core/mount/directory/":
     "core/mount/ core/codec/page_digest.ts core/pages/database_header.ts core/codec/crc32.ts core/sql/engine.ts type:core/service/",
   "core/host/": `${SQL} core/executor/ deno.json`,

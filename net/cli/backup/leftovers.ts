@@ -1,13 +1,8 @@
 /** Detects changes that are still in a SQLite file's WAL or journal: https://www.sqlite.org/tempfiles.html */
 
+import { hasJournalMagic, JOURNAL_MAGIC } from "../../../core/mount/sqlite_format/journal_format.ts";
 import { statOf } from "./file_stream.ts";
 import { shellQuote } from "./shell_word.ts";
-
-/**
- * The first bytes of a hot rollback journal. An inactive journal, which SQLite keeps for reuse, starts with
- * zeros.
- */
-const JOURNAL_MAGIC = "d9d505f920a163d7";
 
 /**
  * Throws if the database has changes in a WAL or journal. For a symlink, this function looks next to both the
@@ -60,7 +55,7 @@ async function hasChanges(path: string): Promise<boolean> {
   if (info === undefined || info.size === 0) return false;
   if (path.endsWith("-wal")) return true;
   using file = await Deno.open(path);
-  const start = new Uint8Array(JOURNAL_MAGIC.length / 2);
+  const start = new Uint8Array(JOURNAL_MAGIC.length);
   await file.read(start);
-  return start.toHex() === JOURNAL_MAGIC;
+  return hasJournalMagic(start);
 }

@@ -1,11 +1,12 @@
 import { basename, dirname } from "node:path";
+import { bytesAt, uint32At } from "../../../core/mount/sqlite_format/file_bytes.ts";
 import {
   FRAME_HEADER_BYTES,
   FrameHeader,
-  uint32At,
+  hasCurrentSalt,
   WAL_HEADER_BYTES,
-  WalHeader,
-} from "../../../core/mount/wal_format.ts";
+  WalLayout,
+} from "../../../core/mount/sqlite_format/wal_format.ts";
 import { Descriptor, Mode } from "../system/descriptor.ts";
 import { Open, type RawText, SystemError, toRaw } from "../system/libc.ts";
 
@@ -57,15 +58,14 @@ export class ForeignWal {
 
 /** A transaction that was rolled back may have left frames, but none of them has the database's size. */
 function hasCommit(wal: Descriptor): boolean {
-  const [header, frame] = [new Uint8Array(WAL_HEADER_BYTES), new Uint8Array(FRAME_HEADER_BYTES)];
-  wal.readAt(header, 0);
-  const frameBytes = FRAME_HEADER_BYTES + uint32At(header, WalHeader.pageSize);
-  const count = Math.floor((wal.status().size - WAL_HEADER_BYTES) / frameBytes);
+  const header = bytesAt(wal, 0, WAL_HEADER_BYTES);
+  const layout = WalLayout.of(header);
+  if (layout === undefined) return false;
+  const count = layout.frameAt(wal.status().size);
   for (let at = 0; at < count; at++) {
     if (at === FRAMES_MAX) at = Math.max(at, count - FRAMES_MAX);
-    wal.readAt(frame, WAL_HEADER_BYTES + at * frameBytes);
-    const isCurrent = uint32At(frame, FrameHeader.salt) === uint32At(header, WalHeader.salt);
-    if (isCurrent && uint32At(frame, FrameHeader.pageCount) > 0) return true;
+    const frame = bytesAt(wal, layout.startOf(at), FRAME_HEADER_BYTES);
+    if (hasCurrentSalt(frame, header) && uint32At(frame, FrameHeader.pageCount) > 0) return true;
   }
   return false;
 }

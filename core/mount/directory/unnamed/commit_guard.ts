@@ -1,5 +1,5 @@
 import { andThen, catching, type MaybePromise } from "../../../base/async/maybe_promise.ts";
-import { FrameHeader } from "../../wal_format.ts";
+import { FrameHeader } from "../../sqlite_format/wal_format.ts";
 import type { ChangeGuard, GuardedFile, SyncCall } from "../change_guard.ts";
 import type { ChangeTracker } from "../owner/change_tracker.ts";
 import type { Entry } from "../entry.ts";

@@ -1,17 +1,20 @@
 /** Recognizes SQLite's journals, WALs and commits among ordinary files: https://sqlite.org/fileformat2.html */
 import { Buffer } from "node:buffer";
 import { HEADER_BYTES, isWalHeader, pageSizeOf } from "../../../pages/database_header.ts";
-import { FRAME_HEADER_BYTES, FrameHeader, uint32At, WAL_HEADER_BYTES, WalHeader } from "../../wal_format.ts";
+import { bytesAt as read, uint32At } from "../../sqlite_format/file_bytes.ts";
+import { hasJournalMagic, JOURNAL_HEADER_BYTES } from "../../sqlite_format/journal_format.ts";
+import {
+  FRAME_HEADER_BYTES,
+  FrameHeader,
+  WAL_HEADER_BYTES,
+  WalHeader,
+  WalLayout,
+} from "../../sqlite_format/wal_format.ts";
 import { SIDE_SUFFIX } from "../exclusions.ts";
 import type { LocalDirectory, LocalFile } from "../ports.ts";
 import { parentOf, type Path, typeOf } from "../stored_format.ts";
 
 export const SALT_BYTES = 8;
-export const JOURNAL_HEADER_BYTES = 28;
-const JOURNAL_MAGIC = "d9d505f920a163d7";
-/** The lowest bit selects the byte order of the checksums. */
-const WAL_MAGIC = 0x377f0682;
-const PAGE_BYTES_MIN = 512;
 const PATH_BYTES_MAX = 4_096;
 
 /** The end of a transaction in a WAL. */
@@ -42,10 +45,6 @@ export function hotJournalHeader(disk: LocalDirectory, path: Path): Uint8Array |
   if (!path.endsWith("-journal")) return undefined;
   const header = startOf(disk, path, JOURNAL_HEADER_BYTES);
   return hasJournalMagic(header) ? header : undefined;
-}
-
-export function hasJournalMagic(header: Uint8Array): boolean {
-  return header.toHex().startsWith(JOURNAL_MAGIC);
 }
 
 /** Returns the directory in which a super-journal's transaction ran, if that was not this one. */
@@ -97,9 +96,7 @@ export function finishedCommit(
 }
 
 function frameBytesOf(walHeader: Uint8Array): number | undefined {
-  const pageSize = uint32At(walHeader, WalHeader.pageSize);
-  const isValid = (uint32At(walHeader, WalHeader.magic) & ~1) === WAL_MAGIC && pageSize >= PAGE_BYTES_MIN;
-  return isValid ? FRAME_HEADER_BYTES + pageSize : undefined;
+  return WalLayout.of(walHeader)?.frameBytes;
 }
 
 /** Returns zeros in place of missing bytes, and of a missing file. */
@@ -107,10 +104,4 @@ function startOf(disk: LocalDirectory, path: Path, length: number): Uint8Array {
   if (typeOf(disk.status(path)) !== "file") return new Uint8Array(length);
   using file = disk.open(path, "read");
   return read(file, 0, length);
-}
-
-function read(file: LocalFile, at: number, length: number): Uint8Array {
-  const bytes = new Uint8Array(length);
-  file.readAt(bytes, at);
-  return bytes;
 }

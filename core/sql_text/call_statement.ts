@@ -1,4 +1,4 @@
-import { startOfStatement } from "./sql_tokens.ts";
+import { foldCase, startOfStatement, tokensOf } from "./sql_tokens.ts";
 
 /**
  * A parsed `CALL module.procedure(argument)` statement, which is walraft's extension to SQLite. It runs a
@@ -26,6 +26,12 @@ const BEGINS_WITH_COMMENT = /^\s*(?:--|\/\*)/;
 /** Whether the statement starts with CALL. This check runs for every statement, so it must be cheap. */
 export function isCall(sql: string): boolean {
   return MAY_BE_CALL.test(sql) && BEGINS_WITH_CALL.test(withoutComment(sql));
+}
+
+/** Whether the statement starts with `SELECT call(`, which libSQL's protocol runs as a CALL. */
+export function isSelectCall(sql: string): boolean {
+  const tokens = tokensOf(sql.slice(startOfStatement(sql)));
+  return ["select", "call", "("].every((word) => foldCase(tokens.next().value?.text ?? "") === word);
 }
 
 function withoutComment(sql: string): string {

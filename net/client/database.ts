@@ -8,10 +8,12 @@ import type { ChunkSink } from "./calls/transport/transport.ts";
 import {
   mayRead,
   readArguments,
+  sqlOf,
   type SqlText,
   toNodeTimeoutMs,
   toPointInTime,
   toStatement,
+  toStatements,
   type ValueDefaults,
   withDefaults,
 } from "./values/call_arguments.ts";
@@ -325,7 +327,7 @@ export class Database {
     options: RunOptions,
   ): Promise<ExecuteResult<Row>> {
     const isPast = options.asOf !== undefined;
-    const sql = typeof text === "string" ? text : text.sql;
+    const sql = sqlOf(text);
     if (!isPast && isOptimize(sql)) {
       const listed = await this.query<Row>(listingOptimize(sql), [], options).catch((error) => {
         if (!isWalraftError(error, "read_only")) throw error;
@@ -362,7 +364,7 @@ export class Database {
     options: BatchOptions = {},
   ): Promise<BatchResult<Row>> {
     const target = this[QUERY_TARGET];
-    const list = statements.map((each) => toStatement(this.#defaults, each));
+    const list = toStatements(this.#defaults, statements);
     const own = withDefaults(this.#defaults, options);
     return await reported(target, list, own, (trace) => batch<Row>(target, list, own, trace));
   }

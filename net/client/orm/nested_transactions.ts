@@ -1,19 +1,26 @@
 /**
  * Runs an ORM's nested transactions as savepoints. A rollback undoes everything since its savepoint, so siblings take
- * turns, and a write of their parent waits until the open one has ended.
+ * turns, and a write of their parent waits until the open one has ended. A read of their parent runs immediately, and
+ * is checked again after a rollback.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
+import { onlyReads } from "../transactions/statement_checks.ts";
 import { type Timing, Transaction } from "../transactions/transaction.ts";
-import { isCertainlyRead } from "../values/call_arguments.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import { isStartedBy, release, runAs } from "./callback_context.ts";
 import type { Target } from "./missing_database.ts";
+import { OuterReads, type Read } from "./outer_reads.ts";
 
 /**
  * How long a nested transaction may be idle while its parent's write waits. It may be awaiting that write, which then
  * runs inside it. This is well below the idle time after which a node takes the write lock away.
  */
 const SHARE_AFTER_MS = 2_000;
+/**
+ * The part of the transaction's remaining time for which a nested transaction may be idle while its siblings wait. It
+ * may be awaiting one of them. Joining it costs them their own savepoints, so they wait as long as they can afford to.
+ */
+const JOIN_AFTER_SHARE = 0.75;
 
 /** The outermost transaction, or a nested one. */
 export class Level {
@@ -21,13 +28,23 @@ export class Level {
   readonly path: readonly Level[];
   /** The nested transaction that has its turn. */
   child: Level | undefined;
+  /** Whether a nested transaction has its turn, or has just been given it. */
+  isTurnTaken = false;
+  /** Resumes the nested transactions that wait for their turn, in order. */
+  readonly waiting = new Set<(joins: boolean) => void>();
+  /** The statements of its nested transactions, and when the latest one ended. */
+  readonly nestedActivity = { inFlight: 0, lastMs: -Infinity };
   /** Resolves when all nested transactions so far have ended. Undefined if they have. */
   children: Promise<void> | undefined;
   /** Whether the savepoint exists and its end has not begun. */
   isOpen = false;
   isUndone = false;
-  /** Whether the savepoint also contains writes of its parent. */
+  /** Whether the savepoint also contains writes of its parent or siblings. */
   isShared = false;
+  /** Whether siblings have joined it. Later ones then join it without waiting. */
+  isJoined = false;
+  /** The reads from outside that may have seen its writes. Undefined until it writes. */
+  outerReads: OuterReads | undefined;
   /** Sends the parent's statements that wait for this level. */
   readonly delayed: (() => void)[] = [];
   stopWatching: (() => void) | undefined;
@@ -48,8 +65,6 @@ export class NestedTransactions {
   /** Their callbacks may have started work that is still running. */
   readonly #undone: Level[] = [];
   #hasEnded = false;
-  #inFlight = 0;
-  #lastResultMs = -Infinity;
   /** Set if a level could not be undone, so that the transaction must not commit. */
   #failure: unknown;
 
@@ -74,38 +89,73 @@ export class NestedTransactions {
   /** Returns the target for the statements of a level's handle. */
   targetOf(handle: Level): Target {
     const tx = this.#tx;
-    const send = async <T>(isRead: boolean, call: () => Promise<T>): Promise<T> => {
-      return await this.#send(this.#levelOf(handle, true), isRead, call);
+    const send = async <T>(call: () => Promise<T>, read?: Read): Promise<T> => {
+      return await this.#send(this.#levelOf(handle, true), call, read);
     };
     return {
-      run: (text, params, options) =>
-        send(
-          this.#root.child !== undefined && typeof text === "string" && isCertainlyRead(text),
-          () => tx.run(text, params, options),
-        ),
-      batch: (statements, options) => send(false, () => tx.batch(statements, options)),
+      run: (text, params, options) => {
+        const run = () => tx.run(text, params, options);
+        const isRead = this.#root.child !== undefined && typeof text === "string" &&
+          onlyReads([{ sql: text }]);
+        return send(run, isRead ? { sql: text, params, run } : undefined);
+      },
+      batch: (statements, options) => send(() => tx.batch(statements, options)),
     };
   }
 
-  /** Runs a nested transaction once its earlier siblings have ended. */
+  /** Runs a nested transaction once its earlier siblings have ended, or inside one of them that stays idle. */
   async nest<T>(handle: Level, work: (level: Level) => Promise<T>): Promise<T> {
     const parent = this.#levelOf(handle, false);
-    const earlier = parent.children;
-    let endTurn = (): void => {};
-    const turn = new Promise<void>((resolve) => endTurn = resolve);
-    const children = parent.children = Promise.all([earlier, turn]).then(() => {
+    let onEnd = (): void => {};
+    const ended = new Promise<void>((resolve) => onEnd = resolve);
+    const children = parent.children = Promise.all([parent.children, ended]).then(() => {
       if (parent.children === children) parent.children = undefined;
     });
     try {
-      if (earlier !== undefined) await this.#waitFor(earlier);
-      return await this.#inSavepoint(parent, work);
+      const joins = parent.isTurnTaken && (isJoinable(parent.child) || await this.#waitForTurn(parent));
+      return await (joins ? this.#withoutSavepoint(parent, work) : this.#inSavepoint(parent, work));
     } finally {
-      endTurn();
+      onEnd();
+    }
+  }
+
+  /** Resolves with true if the nested transaction must join the open one instead of getting a turn. */
+  #waitForTurn(parent: Level): Promise<boolean> {
+    const { runtime, deadlineMs } = this.#timing;
+    const joinAfterMs = (idleSinceMs: number): number =>
+      JOIN_AFTER_SHARE * Math.min(deadlineMs - idleSinceMs, LIMITS.transactionAloneMsMax);
+    return new Promise((resolve, reject) => {
+      const resume = (joins: boolean): void => {
+        parent.waiting.delete(resume);
+        stopWatching();
+        resolve(joins);
+      };
+      const stopWatching = this.#whenIdle(parent, parent.nestedActivity.lastMs, joinAfterMs, () => {
+        if (runtime.nowMs() < deadlineMs) return joinChild(parent);
+        parent.waiting.delete(resume);
+        reject(turnError());
+      });
+      parent.waiting.add(resume);
+    });
+  }
+
+  /** Runs a nested transaction as a part of its parent, whose statements go into the shared savepoint. */
+  async #withoutSavepoint<T>(parent: Level, work: (level: Level) => Promise<T>): Promise<T> {
+    try {
+      this.#requireUsable(parent);
+      const value = await work(parent);
+      this.#requireUsable(parent);
+      return value;
+    } catch (error) {
+      this.#failUnlessUndone(parent, sharedError(error));
+      throw error;
     }
   }
 
   async #inSavepoint<T>(parent: Level, work: (level: Level) => Promise<T>): Promise<T> {
     const level = parent.child = new Level(parent);
+    parent.isTurnTaken = true;
+    parent.nestedActivity.lastMs = this.#timing.runtime.nowMs();
     try {
       await this.#control(parent, "savepoint");
       if (level.delayed.length > 0) await this.#moveBehindDelayed(level, parent);
@@ -124,6 +174,9 @@ export class NestedTransactions {
       sendDelayed(level);
       if (level.isUndone && !this.#hasEnded) this.#undone.push(level);
       else release(level);
+      const [resumeNext] = parent.waiting;
+      parent.isTurnTaken = resumeNext !== undefined;
+      resumeNext?.(false);
     }
   }
 
@@ -138,7 +191,7 @@ export class NestedTransactions {
 
   /** Waits for a level's nested transactions, so that none is kept in part. */
   async #finish(level: Level): Promise<void> {
-    while (level.children !== undefined) await this.#waitFor(level.children);
+    while (level.children !== undefined) await this.#waitForChildren(level);
     level.isOpen = false;
     this.#requireUsable(level);
   }
@@ -147,20 +200,29 @@ export class NestedTransactions {
   async #undo(level: Level, parent: Level, cause: unknown): Promise<void> {
     level.isOpen = false;
     level.isUndone = true;
-    if (parent.path.some(({ isUndone }) => isUndone)) return;
-    if (level.isShared) this.#failure ??= sharedError(cause);
+    if (level.isShared) this.#failUnlessUndone(parent, sharedError(cause));
     try {
       await this.#control(parent, "rollback to savepoint");
+      const { outerReads } = level;
+      level.outerReads = undefined;
       await this.#control(parent, "release savepoint");
+      if (outerReads !== undefined) {
+        await this.#sendNow(parent, parent.path, () => outerReads.requireUnchanged(cause));
+      }
     } catch (error) {
-      this.#failure ??= error;
+      this.#failUnlessUndone(parent, error);
     }
+  }
+
+  /** An outer rollback undoes everything that the failure concerns. */
+  #failUnlessUndone(parent: Level, error: unknown): void {
+    if (!parent.path.some(({ isUndone }) => isUndone)) this.#failure ??= error;
   }
 
   /** Runs a savepoint statement for the child of `parent`. */
   async #control(parent: Level, verb: string): Promise<void> {
     const run: Target["run"] = (text, params, options) =>
-      this.#sendNow(parent, () => this.#tx.run(text, params, options));
+      this.#sendNow(parent, parent.path, () => this.#tx.run(text, params, options));
     this.#requireUsable(parent);
     await this.#runLogged({ ...this.targetOf(parent), run }, `${verb} _walraft_nested_${parent.path.length}`);
   }
@@ -179,26 +241,32 @@ export class NestedTransactions {
     return found;
   }
 
-  #send<T>(level: Level, isRead: boolean, call: () => Promise<T>): Promise<T> {
+  /** @param read set if the call is a read */
+  #send<T>(level: Level, call: () => Promise<T>, read: Read | undefined): Promise<T> {
     const { child } = level;
-    if (child === undefined || (isRead && child.delayed.length === 0)) return this.#sendNow(level, call);
-    if (child.isShared && child.isOpen) return this.#send(child, isRead, call);
-    child.stopWatching ??= this.#whenIdle(SHARE_AFTER_MS, () => {
+    if (child === undefined || (read !== undefined && child.delayed.length === 0)) {
+      return this.#sendNow(level, level.path.slice(0, -1), () => runNoted(level, call, read));
+    }
+    if (child.isShared && child.isOpen) return this.#send(child, call, read);
+    child.stopWatching ??= this.#whenIdle(level, this.#timing.runtime.nowMs(), () => SHARE_AFTER_MS, () => {
       if (!child.isOpen) return;
       child.isShared = true;
       sendDelayed(child);
     });
-    return new Promise((resolve) => child.delayed.push(() => resolve(this.#send(level, isRead, call))));
+    return new Promise((resolve) => child.delayed.push(() => resolve(this.#send(level, call, read))));
   }
 
-  async #sendNow<T>(level: Level, call: () => Promise<T>): Promise<T> {
+  /** @param parents the levels for which the call is the activity of a nested transaction */
+  async #sendNow<T>(level: Level, parents: readonly Level[], call: () => Promise<T>): Promise<T> {
     this.#requireUsable(level);
-    this.#inFlight++;
+    for (const { nestedActivity } of parents) nestedActivity.inFlight++;
     try {
       return await call();
     } finally {
-      this.#inFlight--;
-      this.#lastResultMs = this.#timing.runtime.nowMs();
+      for (const { nestedActivity } of parents) {
+        nestedActivity.inFlight--;
+        nestedActivity.lastMs = this.#timing.runtime.nowMs();
+      }
     }
   }
 
@@ -207,29 +275,62 @@ export class NestedTransactions {
     if (level.path.some(({ isUndone }) => isUndone)) throw undoneError();
   }
 
-  #waitFor(children: Promise<void>): Promise<void> {
+  #waitForChildren(level: Level): Promise<void> {
     return new Promise((resolve, reject) => {
-      const stopWatching = this.#whenIdle(LIMITS.transactionAloneMsMax, () => reject(turnError()));
-      void children.then(stopWatching).then(resolve);
+      const nowMs = this.#timing.runtime.nowMs();
+      const giveUp = (): void => reject(turnError());
+      const stopWatching = this.#whenIdle(level, nowMs, () => LIMITS.transactionAloneMsMax, giveUp);
+      void level.children!.then(stopWatching).then(resolve);
     });
   }
 
   /**
-   * Calls `onIdle` once no statement has run for `ms`, or the transaction has timed out. Returns a function that
-   * cancels that.
+   * Calls `onIdle` once a level's nested transactions have run no statement for `idleMs`, counted from `sinceMs` at the
+   * earliest, or the transaction has timed out. Returns a function that cancels that.
    */
-  #whenIdle(ms: number, onIdle: () => void): () => void {
+  #whenIdle(
+    { nestedActivity }: Level,
+    sinceMs: number,
+    idleMs: (idleSinceMs: number) => number,
+    onIdle: () => void,
+  ): () => void {
     const { runtime, deadlineMs } = this.#timing;
-    const checkAfter = (idleSinceMs: number): () => void =>
-      runtime.startTimer(Math.max(0, Math.min(idleSinceMs + ms, deadlineMs) - runtime.nowMs()), () => {
+    const checkAfter = (idleSinceMs: number): () => void => {
+      const dueMs = Math.min(idleSinceMs + idleMs(idleSinceMs), deadlineMs);
+      return runtime.startTimer(Math.max(0, dueMs - runtime.nowMs()), () => {
         const nowMs = runtime.nowMs();
-        const activeMs = this.#inFlight > 0 ? nowMs : this.#lastResultMs;
+        const activeMs = nestedActivity.inFlight > 0 ? nowMs : nestedActivity.lastMs;
         if (activeMs <= idleSinceMs || nowMs >= deadlineMs) onIdle();
         else stop = checkAfter(activeMs);
       });
-    let stop = checkAfter(runtime.nowMs());
+    };
+    let stop = checkAfter(sinceMs);
     return () => stop();
   }
+}
+
+/** Runs a level's statement. Notes which savepoints contain a write, and which writes a read can see from outside. */
+function runNoted<T>(level: Level, call: () => Promise<T>, read: Read | undefined): Promise<T> {
+  if (read === undefined) {
+    for (const each of level.path.slice(1)) each.outerReads ??= new OuterReads();
+    return call();
+  }
+  const observed: OuterReads[] = [];
+  for (let inner = level.child; inner?.outerReads !== undefined; inner = inner.child) {
+    observed.push(inner.outerReads);
+  }
+  return observed.length === 0 ? call() : OuterReads.run(read, observed) as Promise<T>;
+}
+
+function isJoinable(level: Level | undefined): boolean {
+  return level !== undefined && level.isJoined && level.isOpen;
+}
+
+/** Lets all waiting nested transactions run inside the one that has its turn. */
+function joinChild({ child, waiting }: Level): void {
+  child!.isShared = child!.isJoined = true;
+  sendDelayed(child!);
+  for (const resume of waiting) resume(true);
 }
 
 function sendDelayed(level: Level): void {
@@ -248,7 +349,7 @@ function turnError(): WalraftError {
   return new WalraftError({
     code: "timeout",
     message: "The transaction timed out while waiting for another nested transaction to end; nested " +
-      "transactions run one at a time, so none may await a later one; otherwise, raise timeoutMs",
+      "transactions run one at a time; move slow work outside them, or raise timeoutMs",
     retry: "never",
     mayHaveCommitted: false,
   });
@@ -257,7 +358,7 @@ function turnError(): WalraftError {
 function sharedError(cause: unknown): WalraftError {
   return invalidArgument(
     "Cannot continue the transaction: rolling back a nested transaction would also undo a write of its " +
-      "parent; await the nested transaction before that write",
+      "parent or a sibling; await each nested transaction before you write or start another",
     cause,
   );
 }

@@ -5,6 +5,7 @@ import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";
 import { drizzle, type WalraftDatabase, type WalraftTransaction } from "./drizzle.ts";
+import { OUTER_BYTES_MAX, OUTER_READS_MAX } from "./outer_reads.ts";
 
 const t = sqliteTable("t", { id: integer().primaryKey() });
 const MINE = new Error("mine");
@@ -121,14 +122,163 @@ test("admit a write that they await, and then cannot roll back alone", [1], asyn
   await assert.rejects(run(2, () => assert.fail()), /would also undo/);
 });
 
-test("fail if they never get their turn", [], async (orm) => {
-  const deadlocked = orm.transaction(async (tx) => {
-    const first = tx.transaction(() => second);
-    const second: Promise<void> = addNested(tx, 1);
-    await first;
-  }, { timeoutMs: 2_000 });
-  await assert.rejects(deadlocked, { code: "timeout", message: /another nested transaction/ });
+test("fail if they never get their turn", [], async (orm, sleep) => {
+  const starved = orm.transaction(async (tx) => {
+    const busy = tx.transaction(async (inner) => {
+      for (;;) await inner.$count(t).then(() => sleep(1));
+    });
+    busy.catch(() => {});
+    await addNested(tx, 1);
+  }, { timeoutMs: 200 });
+  await assert.rejects(starved, { code: "timeout", message: /another nested transaction/ });
 });
+
+const SHORT = { timeoutMs: 2_000 };
+
+test(
+  "join an idle sibling, which may be awaiting any of them",
+  [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+  (orm) =>
+    orm.transaction(async (tx) => {
+      // Each awaits the next, and the last one awaits a sibling that starts only after they have joined.
+      const chain: Promise<void>[] = [1, 2, 3, 4, 5, 6, 7, 8].map((id) =>
+        tx.transaction(async (inner) => {
+          await add(inner, id);
+          await (chain[id] ?? addNested(inner, 9));
+        })
+      );
+      await Promise.all([...chain, tx.transaction((inner) => chain[0]!.then(() => addNested(inner, 10)))]);
+    }, SHORT),
+);
+
+test(
+  "keep their own savepoints while a sibling is idle for less than three quarters of the time",
+  [1],
+  (orm, sleep) =>
+    orm.transaction(async (tx) => {
+      const slow = tx.transaction((inner) => sleep(1_400).then(() => add(inner, 1)));
+      assert.deepEqual(await statuses([slow, addNested(tx, 2, 2)]), ["fulfilled", "rejected"]);
+    }, SHORT),
+);
+
+test(
+  "do not join a sibling that only their parent's write has joined",
+  [1],
+  (orm, sleep) =>
+    orm.transaction(async (tx) => {
+      const slow = tx.transaction(() => sleep(3_000));
+      await sleep(100).then(() => add(tx, 1));
+      assert.deepEqual(await statuses([slow, addNested(tx, 2, 2)]), ["fulfilled", "rejected"]);
+    }),
+);
+
+test(
+  "join an idle sibling even while their parent keeps reading",
+  [1],
+  (orm, sleep) =>
+    orm.transaction(async (tx) => {
+      const first = tx.transaction(() => second);
+      const second: Promise<void> = addNested(tx, 1);
+      while (await tx.$count(t) === 0) await sleep(50);
+      await first;
+    }, SHORT),
+);
+
+test("fail the transaction if one that shares a savepoint rolls back", [], async (orm) => {
+  for (const [own, joined] of [[[1, 1], [2]], [[1], [2, 2]]]) {
+    const shared = orm.transaction(async (tx) => {
+      const first = tx.transaction((inner) => second.then(() => add(inner, ...own!)));
+      const second: Promise<void> = addNested(tx, ...joined!).catch(() => {});
+      await statuses([first, second]);
+    }, SHORT);
+    await assert.rejects(shared, /would also undo/);
+  }
+});
+
+/** Runs `during` while a nested transaction has run `before`, and then rolls that back. */
+async function whileUndecided(
+  tx: WalraftTransaction,
+  before: (inner: WalraftTransaction) => Promise<unknown>,
+  during: () => Promise<unknown>,
+): Promise<void> {
+  const [written, read] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const nested = tx.transaction(async (inner) => {
+    await before(inner);
+    written.resolve();
+    await read.promise;
+    throw MINE;
+  });
+  await written.promise.then(during).finally(read.resolve);
+  await assert.rejects(nested, MINE);
+}
+
+test("fail the transaction if their parent has read a change that they undo", [], async (orm) => {
+  const readAs = (text: string) => (tx: WalraftTransaction) => tx.all(sql.raw(text)).catch(() => {});
+  const reads = [
+    "SELECT id FROM t",
+    "SELECT count(*) FROM t",
+    "SELECT CAST(count(*) AS BLOB) FROM t",
+    "SELECT 1 WHERE NOT EXISTS (SELECT * FROM t)",
+    "SELECT json(iif(count(*), 'invalid', '1')) FROM t",
+  ].map(readAs);
+  for (const read of reads) {
+    const writes = [
+      (inner: WalraftTransaction) => add(inner, 1),
+      (inner: WalraftTransaction) => addNested(inner, 1),
+    ];
+    for (const write of writes) {
+      const outer = orm.transaction((tx) => whileUndecided(tx, write, () => read(tx)).then(() => add(tx, 2)));
+      await assert.rejects(outer, (error: Error) => /its parent had read/.test(String(error.cause)));
+    }
+  }
+  const deep = orm.transaction((tx) => {
+    const asked = Promise.withResolvers<void>();
+    const count = asked.promise.then(() => tx.$count(t));
+    return tx.transaction((inner) =>
+      whileUndecided(inner, (deep) => add(deep, 1), () => (asked.resolve(), count))
+    );
+  });
+  await assert.rejects(deep, /its parent had read its changes with "select count/);
+});
+
+test(
+  "roll back alone if their parent's reads do not depend on them",
+  [5],
+  (orm) =>
+    orm.transaction(async (tx) => {
+      await whileUndecided(tx, (inner) => inner.$count(t), () => tx.all(sql`SELECT random()`));
+      await whileUndecided(tx, (inner) => add(inner, 1).then(() => inner.$count(t)), async () => {
+        const [[blob]] = await tx.values<[Uint8Array]>(
+          sql`SELECT x'0102', 1 << 60 FROM (SELECT count(*) FROM t WHERE id = 2)`,
+        ) as [[Uint8Array]];
+        blob.fill(0);
+        await assert.rejects(tx.all(sql`SELECT * FROM missing`));
+      });
+      await add(tx, 5);
+    }),
+);
+
+test(
+  "fail the transaction at their rollback if their parent has read too much to check",
+  [1],
+  async (orm) => {
+    const large = sql`SELECT zeroblob(${OUTER_BYTES_MAX / 8 + 1})`;
+    for (const [query, count] of [[sql`SELECT 1`, OUTER_READS_MAX + 1], [large, 8]] as const) {
+      const read = (tx: WalraftTransaction) =>
+        Promise.all(Array.from({ length: count }, () => tx.all(query)));
+      await assert.rejects(
+        orm.transaction((tx) => whileUndecided(tx, (inner) => add(inner, 1), () => read(tx))),
+        /too much/,
+      );
+      if (query !== large) continue;
+      await orm.transaction(async (tx) => {
+        const written = Promise.withResolvers<void>();
+        const reads = written.promise.then(() => read(tx));
+        await tx.transaction((inner) => add(inner, 1).then(written.resolve).then(() => reads));
+      });
+    }
+  },
+);
 
 test("keep the error that rolled back the whole transaction", [], async (orm) => {
   const nested = (tx: WalraftTransaction) =>

@@ -27,8 +27,8 @@ export interface HranaResult {
 }
 
 /** @throws WalraftError invalid_argument */
-export function toHranaStatement({ sql, params = [] }: SqlStatement, path: string): HranaStatement {
-  const encoded = encodeParameters(params, path);
+export function toHranaStatement({ sql, params }: SqlStatement, path: string): HranaStatement {
+  const encoded = encodeParameters(params ?? [], path);
   if (Array.isArray(encoded)) {
     return {
       sql,

@@ -1,9 +1,10 @@
+import { isSelectCall } from "../../../core/sql_text/call_statement.ts";
 import { parseControl } from "../../../core/sql_text/control.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import { meansEveryRow } from "../../../core/sql_text/every_row.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { warnOnce } from "../../common/warn_once.ts";
-import { isCertainlyRead, isTransactionControl } from "../values/call_arguments.ts";
+import { isCertainlyRead, isTransactionControl, sqlOf } from "../values/call_arguments.ts";
 import { validOrIgnored } from "../values/option_checks.ts";
 import type { CallOptions, SqlStatement } from "../values/row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
@@ -18,7 +19,7 @@ export function checkedStatements(
   const isList = statements.length > 1;
   if (isList) requireOwnSavepoints(statements);
   return statements.map((statement, i) => {
-    const { sql } = statement;
+    const sql = sqlOf(statement);
     // This PRAGMA cannot turn foreign keys off inside a transaction.
     if (foreignKeysSwitch(sql) === "off") {
       throw invalidArgument(
@@ -51,8 +52,8 @@ export function checkedStatements(
 /** A batch runs in a savepoint, which would end together with an earlier one. */
 function requireOwnSavepoints(statements: readonly SqlStatement[]): void {
   const savepoints = new SavepointStack<void>();
-  for (const [i, { sql }] of statements.entries()) {
-    const control = parseControl(sql);
+  for (const [i, statement] of statements.entries()) {
+    const control = parseControl(sqlOf(statement));
     if (control?.kind !== "savepoint") continue;
     const problem = savepoints.problemWith(control);
     savepoints.note(control);
@@ -69,7 +70,7 @@ function requireOwnSavepoints(statements: readonly SqlStatement[]): void {
 
 /** Whether the statements certainly change nothing. A node runs `SELECT call(…)` as a procedure call. */
 export function onlyReads(statements: readonly HranaStatement[]): boolean {
-  return statements.every(({ sql }) => isCertainlyRead(sql) && !/\bSELECT\s+call\s*\(/i.test(sql));
+  return statements.every(({ sql }) => isCertainlyRead(sql) && !isSelectCall(sql));
 }
 
 /** Returns a statement's own limits. An unusable one only causes a warning, because 0.8.0 ignored both options. */

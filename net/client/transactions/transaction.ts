@@ -7,7 +7,8 @@ import {
   isCertainlyRead,
   oneOf,
   readArguments,
-  toStatement,
+  sqlOf,
+  toStatements,
   type ValueDefaults,
   withDefaults,
 } from "../values/call_arguments.ts";
@@ -129,7 +130,7 @@ export class Transaction {
     const own = options && {
       ...options,
       rows: "objects" as const,
-      ...isCertainlyRead(typeof text === "string" ? text : text.sql) && { dryRun: false },
+      ...isCertainlyRead(sqlOf(text)) && { dryRun: false },
     };
     return (await this.run<Row, Given>(text, params, own)).rows[0];
   }
@@ -210,7 +211,7 @@ export class Transaction {
     const foreignKeys = /^(?:true|1|on)$/i.test(String(options.foreignKeys))
       ? validOrIgnored("tx.batch", "foreignKeys", options.foreignKeys, modes)
       : oneOf("foreignKeys", options.foreignKeys, modes);
-    const list = statements.map((each) => toStatement(defaults, each));
+    const list = toStatements(defaults, statements);
     return list.length === 0
       ? { results: [] }
       : await this.#run<Row>(list, withDefaults(defaults, options), foreignKeys);

@@ -143,3 +143,28 @@ Deno.test("options that 0.8.0 ignored harmlessly do not fail a statement", () =>
     await tx.commit();
     equal(await db.transaction(count, unrelated), 8);
   }));
+
+Deno.test("a malformed statement fails with invalid_argument, and the transaction continues", () =>
+  withCluster(async ({ db }) => {
+    const invalid = { code: "invalid_argument", message: /^Cannot run .* as a (statement|batch): pass/ };
+    await db.transaction(async (tx) => {
+      for (
+        const bad of [null, undefined, 5, {}, { sql: 5 }, { sql: null, params: [1, 2] }, [[
+          INSERT,
+        ]]] as never[]
+      ) {
+        const calls = [
+          tx.batch([bad]),
+          tx.batch([INSERT, bad]),
+          tx.batch(bad),
+          tx.run(bad),
+          tx.first(bad, undefined, {}),
+        ];
+        await Promise.all([...calls, db.run(bad)].map((call) => rejects(call, invalid)));
+      }
+      await tx.batch([{ sql: INSERT, params: null as never }]);
+    });
+    await rejects(db.batch([null as never]), invalid);
+    await rejects(db.batch(INSERT as never), invalid);
+    equal(await count(db), 1);
+  }));

@@ -5,7 +5,7 @@ import { warnOnce } from "../../common/warn_once.ts";
 import { type DateFormat, withStoredDates } from "./dates.ts";
 import { misnumberedWarning } from "./numbered_names.ts";
 import type { AsOf, RunOptions, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
-import { invalidArgument } from "../walraft_error.ts";
+import { invalidArgument, type WalraftError } from "../walraft_error.ts";
 import { plainDate } from "../../common/plain_date.ts";
 
 /** A SQL string, with parameters passed separately, or a `sql` template. */
@@ -90,10 +90,46 @@ function hasOnlyOptions(value: unknown): boolean {
 /** Returns the statement that is sent for one of the application's. */
 export function toStatement({ dates }: ValueDefaults, statement: string | SqlStatement): SqlStatement {
   if (typeof statement === "string") return { sql: statement };
+  if (statement === undefined || statement === null) throw notAStatement(statement);
   const { sql, params } = statement;
   const warning = Array.isArray(params) && params.length > 1 ? misnumberedWarning(sql) : undefined;
   if (warning !== undefined) warnOnce(warning);
   return withStoredDates(statement, dates);
+}
+
+/** @throws WalraftError invalid_argument */
+export function toStatements(
+  defaults: ValueDefaults,
+  statements: readonly (string | SqlStatement)[],
+): SqlStatement[] {
+  if (typeof statements?.map === "function") return statements.map((each) => toStatement(defaults, each));
+  throw invalidArgument(`Cannot run ${describeValue(statements)} as a batch: pass an array of statements`);
+}
+
+/**
+ * Returns a statement's SQL for the client to examine. A call that does not examine it leaves this check to the node.
+ * @throws WalraftError invalid_argument
+ */
+export function sqlOf(statement: string | Pick<SqlStatement, "sql">): string {
+  const sql = typeof statement === "string" ? statement : statement?.sql;
+  if (typeof sql !== "string") throw notAStatement(statement);
+  return sql;
+}
+
+function notAStatement(value: unknown): WalraftError {
+  return invalidArgument(
+    `Cannot run ${
+      describeValue(value)
+    } as a statement: pass a string, a sql template, or { sql, params } with a string in sql`,
+  );
+}
+
+function describeValue(value: unknown): string {
+  if (value === undefined || value === null) return String(value);
+  if (typeof value !== "object") return `a ${typeof value}`;
+  return Array.isArray(value)
+    ? "an array"
+    : `an object with the keys [${Object.keys(value).slice(0, 5).join(", ")}]`;
 }
 
 export function withDefaults<Options extends object>({ integers }: ValueDefaults, options: Options): Options {

@@ -57,7 +57,9 @@ export function moduleCalls<Deployed>(
   };
   const methods = new Map<string, (input?: unknown) => Promise<unknown>>();
   return new Proxy({}, {
-    get(_, name) {
+    get(assigned, name) {
+      // A test may have replaced a method.
+      if (Object.hasOwn(assigned, name)) return Reflect.get(assigned, name);
       // `await` looks up a `then` property on every object, so that name must not be treated as a procedure.
       if (typeof name === "symbol" || name === "then") return undefined;
       const method = methods.get(name) ?? toMethod(name);

@@ -132,11 +132,25 @@ function checked(given: TransactionConfig): TransactionConfig {
   throw invalidArgument(`Cannot use "${behavior}" as behavior: use deferred, immediate or exclusive`);
 }
 
-/** Returns the cache with an added `invalidate`, like Drizzle's own drivers, but without modifying it. */
+/**
+ * Returns the cache with an added `invalidate`, like Drizzle's own drivers, but without modifying it. That is an ordinary
+ * property of a separate object, so that a test can replace it or spy on it.
+ */
 function withInvalidate(cache: NonNullable<Config<NoSchema>["cache"]>): WalraftDatabase["$cache"] {
-  const get = (_: object, name: string | symbol): unknown => {
-    const value: unknown = Reflect.get(cache, name === "invalidate" ? "onMutate" : name);
-    return typeof value === "function" && name !== "constructor" ? value.bind(cache) : value;
-  };
-  return new Proxy(cache, { get }) as never;
+  const added = { invalidate: (...args: Parameters<typeof cache.onMutate>) => cache.onMutate(...args) };
+  const ownerOf = (name: string | symbol): object => name === "invalidate" ? added : cache;
+  return new Proxy(cache, {
+    get(_, name): unknown {
+      const value: unknown = Reflect.get(ownerOf(name), name);
+      const isMethod = typeof value === "function" && name !== "constructor" && name !== "invalidate";
+      return isMethod ? value.bind(cache) : value;
+    },
+    set: (_, name, value) => Reflect.set(ownerOf(name), name, value),
+    has: (_, name) => name in ownerOf(name),
+    deleteProperty: (_, name) => Reflect.deleteProperty(ownerOf(name), name),
+    defineProperty: (_, name, descriptor) => Reflect.defineProperty(ownerOf(name), name, descriptor),
+    getOwnPropertyDescriptor: (_, name) => Reflect.getOwnPropertyDescriptor(ownerOf(name), name),
+    ownKeys:
+      () => [...new Set([cache, ...Object.isExtensible(cache) ? [added] : []].flatMap(Reflect.ownKeys))],
+  }) as never;
 }

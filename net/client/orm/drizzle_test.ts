@@ -162,6 +162,12 @@ test("exposes the methods of its cache", 1, async (_, { db }) => {
   await $cache.invalidate({ tables: t });
   assert.ok($cache instanceof CountingCache);
   assert.equal($cache.count(), 1);
+  assert.ok("invalidate" in $cache && Object.keys($cache).includes("invalidate"));
+  const original = Object.getOwnPropertyDescriptor($cache, "invalidate")!;
+  const replacement = () => Promise.resolve();
+  assert.equal(Object.assign($cache, { invalidate: replacement }).invalidate, replacement);
+  await Object.defineProperty($cache, "invalidate", original).invalidate({ tables: t });
+  assert.equal($cache.count(), 2);
 });
 
 test("warns about a migration that it skips, but not about an edited one", 1, async (orm) => {

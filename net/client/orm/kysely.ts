@@ -108,6 +108,11 @@ class Connection implements DatabaseConnection {
     this.#isReleased = true;
   }
 
+  /** Other calls must not yield before they reach the client, which would lose the application's stack frames. */
+  get #mayBeLate(): boolean {
+    return this.#hasJustRolledBack || this.#isReleased;
+  }
+
   /** Older versions of Kysely keep sending a failed callback's remaining statements, which must not autocommit. */
   async #rejectIfLate(): Promise<void> {
     if (this.#hasJustRolledBack) {
@@ -154,7 +159,7 @@ class Connection implements DatabaseConnection {
     { sql, parameters, query }: CompiledQuery,
     signal?: AbortSignal,
   ): Promise<QueryResult<Row>> {
-    await this.#rejectIfLate();
+    if (this.#mayBeLate) await this.#rejectIfLate();
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
     const mode = this.isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
     const text = mode === undefined ? sql : modeStatement(mode);
@@ -173,7 +178,7 @@ class Connection implements DatabaseConnection {
     { signal }: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<QueryResult<Row>> {
     if (!isCertainlyRead(query.sql)) return yield await this.#run<Row>(query);
-    await this.#rejectIfLate();
+    if (this.#mayBeLate) await this.#rejectIfLate();
     const transaction = this.#attempt ?? this.#own;
     // Kysely's users expect a call inside the loop to work, even if their HTTP pool has no other connection.
     const options = { [READS_AHEAD]: true, ...signal && { signal } };

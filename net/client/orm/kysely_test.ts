@@ -199,3 +199,13 @@ test("streams a read, and fetches a write's result or an older node's whole", 1,
     ], [rows, expected]);
   }
 });
+
+test("names the application's function in the stack of an error in a transaction", 1, async (orm) => {
+  const failing = (target: Orm) => target.selectFrom("t").select(sql`missing`.as("v"));
+  const applicationQuery = async (target: Orm) => void await failing(target).execute();
+  const applicationStream = async (target: Orm) => void await failing(target).stream().next();
+  for (const work of [applicationQuery, applicationStream]) {
+    await assert.rejects(orm.transaction().execute(work), { stack: new RegExp(work.name) });
+    await assert.rejects(transactionWithReruns(orm, work), { stack: new RegExp(work.name) });
+  }
+});

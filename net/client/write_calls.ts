@@ -99,6 +99,7 @@ function write(
     body: () => `${text.slice(0, -1)},"timeout_ms":${toNodeMs(timeoutMs)}}`,
     marksReals: options.integers === "bigint",
     isWrite: !dryRun,
+    takesLock: true,
     idempotencyKey: key,
     repeat: key === undefined && !dryRun ? "if_refused" : "always",
     purpose: "leader",

@@ -43,6 +43,8 @@ export interface Call extends CallLimits {
   readonly openSink?: () => ChunkSink;
   /** Whether the call may have changed data even if no response arrives. */
   readonly isWrite: boolean;
+  /** Whether the call or its transaction may wait for the write lock. The default is `isWrite`. */
+  readonly takesLock?: boolean;
   readonly idempotencyKey?: string | undefined;
   /**
    * When the call may be retried.

@@ -14,7 +14,8 @@ import { databaseOf, FREE_HOPS, notFollowed, Router } from "../fleet/router.ts";
 import { LONGEST_MS } from "./long_call.ts";
 import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
-import { type CallQueue, CallQueues, type Place } from "./queue/call_queue.ts";
+import { type CallQueue, CallQueues } from "./queue/call_queue.ts";
+import type { Place } from "./queue/lane.ts";
 import { isOutOfFiles } from "./queue/open_files.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
@@ -55,6 +56,9 @@ const DISCOVERY_PAUSE_MS = 1_000;
 const DISCOVERY_REFRESH_MS = 30_000;
 /** The timeout for a discovery request to one node. A healthy node responds within milliseconds. */
 const DISCOVERY_MS_MAX = 2_000;
+
+/** The backoff of a call whose nodes have not accepted their earlier connections. It uses up no attempt. */
+const BACKLOG_PAUSE_MS = 100;
 
 /** The errors of a cluster that may have been shut down after its databases moved. */
 const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
@@ -146,7 +150,7 @@ export class CallRunner {
       (call) => this.run({ ...call, skipsQueue: true }),
     );
     this.#queues = runtime.isolatesRequests ? undefined : runtime.queues ?? new CallQueues();
-    this.#probes = new Probes(runtime);
+    this.#probes = new Probes(runtime, this.#queues?.unresponsiveUrls);
   }
 
   get clusterId(): string | undefined {
@@ -245,7 +249,11 @@ export class CallRunner {
     const { token } = this.#options;
     progress.token = typeof token === "function" ? await this.#requestToken(token, progress) : token;
     const queue = call.waits ? undefined : this.#queues?.of(progress.cluster.queueUrl, this.runtime);
-    const place = queue?.enter(startMs + Number(call.timeoutMs), call.skipsQueue === true);
+    const place = queue?.enter(
+      startMs + Number(call.timeoutMs),
+      call.skipsQueue === true,
+      writtenDatabase(call),
+    );
     progress.queued = queue && { queue, place: place! };
     try {
       for (;;) {
@@ -267,7 +275,11 @@ export class CallRunner {
         if (remainingMs <= 0) {
           throw timedOut(progress, cluster.topology.urls, connectionLimitHint(this.runtime));
         }
-        const url = this.#nextNode(progress, nowMs);
+        const url = this.#nextAcceptingNode(progress, nowMs);
+        if (url === undefined) {
+          await this.runtime.sleep(Math.min(remainingMs, BACKLOG_PAUSE_MS), signal);
+          continue;
+        }
         progress.attempts++;
         trace.attempts++;
         trace.node = url;
@@ -355,6 +367,7 @@ export class CallRunner {
     progress?: Progress,
   ): Promise<Json | Response> {
     const { runtime } = this;
+    if (progress?.queued !== undefined) progress.queued.queue.lastUrl = url;
     const isLeader = call !== DISCOVERY && this.#options.discover && cluster.topology.leader === url;
     // Spreading objects is slow in Node.js 20.
     const attempt: Attempt = {
@@ -485,6 +498,17 @@ export class CallRunner {
       .length;
   }
 
+  /** Like `nextNode`, but avoids the nodes that accept no connections. Returns undefined if no other node is left. */
+  #nextAcceptingNode(progress: Progress, nowMs: number): string | undefined {
+    const { call, cluster, unusable } = progress;
+    const url = this.#nextNode(progress, nowMs);
+    if (call.skipsQueue || !this.#queues?.isBacklogged(url, nowMs)) return url;
+    return cluster.topology.order(call.purpose, nowMs).find((other) =>
+      !unusable.has(other) && !cluster.topology.isPaused(other, nowMs) &&
+      !this.#queues!.isBacklogged(other, nowMs)
+    );
+  }
+
   /**
    * Returns the best node that has not been tried since the last backoff. If all nodes have been tried,
    * returns the best of them.
@@ -564,6 +588,11 @@ function newProgress(call: Call, cluster: ClusterLink, startMs: number): Progres
     queued: undefined,
     isUnserved: false,
   };
+}
+
+/** Returns the database whose write lock a call may wait for. Writes to no database share the empty name. */
+function writtenDatabase(call: Call): string | undefined {
+  return call.takesLock ?? call.isWrite ? databaseOf(call) ?? "" : undefined;
 }
 
 function isOutage({ code }: WalraftError): boolean {

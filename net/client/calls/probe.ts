@@ -7,7 +7,7 @@ import { probeBesidePool } from "./transport/full_pool.ts";
  * How long a request waits for a response before the client probes the node. A node responds to probes
  * promptly even while it is running SQL.
  */
-const PROBE_AFTER_MS = 1_000;
+export const PROBE_AFTER_MS = 1_000;
 /**
  * The probe timeout. A healthy node responds within milliseconds, and an overloaded one within a second or
  * two.
@@ -56,14 +56,18 @@ export class Probes {
   /** Both maps are keyed by node URL. */
   readonly #running = new Map<string, Probe>();
   readonly #respondedMs = new Map<string, number>();
+  readonly #unresponsiveUrls: Set<string> | undefined;
 
-  constructor(runtime: Runtime) {
+  /** @param unresponsiveUrls has a node's URL from when its probe is late until it responds again */
+  constructor(runtime: Runtime, unresponsiveUrls?: Set<string>) {
     this.#runtime = runtime;
+    this.#unresponsiveUrls = unresponsiveUrls;
   }
 
   /** Records that the node responded to a request. */
   onResponse(url: string): void {
     this.#respondedMs.set(url, this.#runtime.nowMs());
+    this.#unresponsiveUrls?.delete(url);
     if (this.#running.size > 0) this.#end(url, "alive");
   }
 
@@ -103,14 +107,15 @@ export class Probes {
       if (await isReplaced?.(signal)) end("replaced");
       else if (!isDraining) after(ASK_OTHERS_MS, askOthers);
     };
-    const bypassQueue = (): void => {
+    const onLate = (): void => {
+      this.#unresponsiveUrls?.add(url);
       const onResponse = (): void => this.onResponse(url);
       if (runtime.sockets !== undefined && probe.listeners.size >= BROWSER_CONNECTIONS) {
         void runtime.sockets.isAccepted(url, signal).then((isAlive) => isAlive && onResponse());
-      } else if (!probeBesidePool(url, signal, onResponse)) after(QUEUE_CHECK_MS, bypassQueue);
+      } else if (!probeBesidePool(url, signal, onResponse)) after(QUEUE_CHECK_MS, onLate);
     };
     this.#running.set(url, probe);
-    after(QUEUE_CHECK_MS, bypassQueue);
+    after(QUEUE_CHECK_MS, onLate);
     after(PROBE_MS_MAX, () => end("unresponsive"));
     if (isReplaced !== undefined) after(ASK_OTHERS_MS, askOthers);
     this.#request(url, signal).then(() => this.onResponse(url), (error) => {

@@ -273,6 +273,7 @@ export class ServerTransaction implements OpenTransaction {
         path: `${this.#target.path}/v3/pipeline`,
         body: () => JSON.stringify({ baton, requests }),
         isWrite,
+        takesLock: true,
         repeat: baton === undefined ? "always" : "if_unsent",
         skipsQueue: baton !== undefined,
         purpose: "leader",

@@ -1,7 +1,7 @@
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import type { TransactionTarget } from "./commit_outcome.ts";
 import { Transaction, type TransactionOptions } from "./transaction.ts";
-import { TransactionStream } from "./transaction_stream.ts";
+import { BEGIN_READ, TransactionStream } from "./transaction_stream.ts";
 
 export interface BeginOptions extends TransactionOptions {
   /**
@@ -12,7 +12,7 @@ export interface BeginOptions extends TransactionOptions {
   readonly mode?: "immediate" | "deferred" | "read" | undefined;
 }
 
-export const BEGIN = { immediate: "BEGIN IMMEDIATE", deferred: "BEGIN", read: "BEGIN TRANSACTION READONLY" };
+export const BEGIN = { immediate: "BEGIN IMMEDIATE", deferred: "BEGIN", read: BEGIN_READ };
 
 /**
  * A transaction that ends with `commit` or `rollback`. An error whose `retry` is `safe` means that the

@@ -31,6 +31,8 @@ export interface BatchResult {
   readonly step_errors: readonly ({ readonly error: object } | null)[];
 }
 
+export const BEGIN_READ = "BEGIN TRANSACTION READONLY";
+
 const ROLLBACK_MS_MAX = 5_000;
 /** The statement timeout of a new stream. */
 const STATEMENT_MS_DEFAULT = 30_000;
@@ -324,6 +326,7 @@ export class TransactionStream {
       path: `${this.#options.path}/v3/pipeline`,
       body: () => text,
       isWrite: isLast,
+      takesLock: this.#options.begin !== BEGIN_READ,
       // A baton is valid for only one request, so a request that carries one cannot be retried. The first
       // request has no baton and commits nothing, so it is safe to retry.
       repeat: baton === undefined && !isLast ? "always" : "if_unsent",

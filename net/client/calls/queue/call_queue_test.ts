@@ -4,7 +4,9 @@ import { setImmediate } from "node:timers/promises";
 import { ManualRuntime } from "../../../../tests/support/manual_runtime.ts";
 import { answer } from "../../../../tests/support/scripted_node.ts";
 import { Client } from "../../client.ts";
-import { CallQueues, CONNECTIONS } from "./call_queue.ts";
+import { CallQueues, CONNECTIONS, RESERVE } from "./call_queue.ts";
+import { connectionsMax } from "./open_files.ts";
+import { PendingConnections } from "./pending_connections.ts";
 
 const STEP_RESULT = { cols: [], rows: [], affected_row_count: 0 };
 const BATCH = { step_results: [STEP_RESULT, STEP_RESULT], step_errors: [null, null] };
@@ -67,8 +69,8 @@ Deno.test("a waiting call that is aborted or times out was never sent", async ()
   const s = open(100);
   const controller = new AbortController();
   const running = s.burst(CONNECTIONS);
-  const late = s.db.execute("DELETE FROM t", [], { timeoutMs: 5 });
-  const aborted = s.db.execute("DELETE FROM t", [], { signal: controller.signal });
+  const late = s.read(-1, { timeoutMs: 5 });
+  const aborted = s.read(-2, { signal: controller.signal });
   const last = s.read(CONNECTIONS);
   await setImmediate();
   controller.abort();
@@ -90,4 +92,109 @@ Deno.test("an open transaction and a cancellation do not wait behind a burst", a
   await s.db.cancel("id");
   equal(s.node.started.length, CONNECTIONS);
   await s.finish(burst);
+});
+
+/** Returns clients whose requests never end, except those to a host or path that `responds` matches. */
+function openBlocked(responds: RegExp, urls = "http://a") {
+  const manual = new ManualRuntime();
+  const pending = new PendingConnections(() => manual.nowMs());
+  const runtime = Object.assign(manual, { queues: new CallQueues(pending) });
+  const node = { responds, requests: [] as string[], open: 0, openMax: 0, acceptsConnections: true };
+  runtime.fetch = (url, { signal }) => {
+    node.requests.push(url);
+    if (node.responds.test(url)) return Promise.resolve(answer({ columns: [], rows: [] }));
+    if (!node.acceptsConnections) pending.onStart(new URL(url).host);
+    const count = Number(!url.endsWith("/livez"));
+    node.openMax = Math.max(node.openMax, node.open += count);
+    return new Promise((_, reject) =>
+      signal!.addEventListener("abort", () => (node.open -= count, reject(signal!.reason)))
+    );
+  };
+  runtime.sleep = (ms) => new Promise((resolve) => runtime.startTimer(ms, resolve));
+  const connect = (name: string) => new Client(urls, { discover: false }, runtime).database(name);
+  const start = (count: number, call: (n: number) => Promise<unknown>): Promise<unknown> => {
+    for (const n of numbers(count)) call(n).catch(() => {});
+    return setImmediate();
+  };
+  const pass = async (ms: number): Promise<void> => {
+    for (let step = 0; step < ms / 50; step++) await setImmediate(runtime.advance(50));
+  };
+  return { node, pending, connect, start, pass };
+}
+
+const PATIENT = { timeoutMs: 600_000 };
+
+Deno.test("reads and other databases do not wait behind one database's writers", async () => {
+  const s = openBlocked(/query|free/);
+  const [busy, free] = [s.connect("busy"), s.connect("free")];
+  await s.start(CONNECTIONS, () => busy.transaction((tx) => tx.run("SELECT 1")));
+  await s.start(2_000, () => busy.execute("DELETE FROM t"));
+  equal(s.node.open, CONNECTIONS);
+  await s.start(2_000, () => s.connect("also_busy").execute("DELETE FROM t"));
+  await Promise.all(numbers(200).flatMap(() => [busy.query("SELECT 1"), free.execute("DELETE FROM t")]));
+  equal(s.node.open, CONNECTIONS + RESERVE / 2);
+
+  await s.start(2_000, (n) => s.connect(`tenant${n}`).execute("DELETE FROM t"));
+  equal(s.node.open, CONNECTIONS + RESERVE);
+  await Promise.all(numbers(200).map(() => busy.query("SELECT 1")));
+});
+
+Deno.test("lanes take turns for the places that become free", async () => {
+  const s = openBlocked(/never/);
+  const first = new AbortController();
+  await s.start(CONNECTIONS, () => s.connect("a").execute("DELETE FROM t", [], { signal: first.signal }));
+  for (const name of ["a", "b"]) await s.start(1_000, () => s.connect(name).execute("DELETE FROM t"));
+  s.node.requests.length = 0;
+  await setImmediate(first.abort());
+  const countOf = (name: string) => s.node.requests.filter((url) => url.includes(`/${name}/`)).length;
+  ok(countOf("a") >= RESERVE && countOf("b") >= RESERVE, `${countOf("a")} and ${countOf("b")} calls started`);
+});
+
+Deno.test("the limit grows for a node that responds to its probe, but not for a paused one", async () => {
+  const s = openBlocked(/never/);
+  await s.start(1_500, () => s.connect("main").query("SELECT 1", [], PATIENT));
+  await s.pass(12_000);
+  equal(s.node.openMax, CONNECTIONS);
+  s.node.responds = /livez/;
+  await s.pass(8_000);
+  equal(s.node.openMax, 1_500);
+});
+
+Deno.test("abandoned connection attempts count against the file descriptors, and do not block another node", async () => {
+  const s = openBlocked(/\/\/b/, "http://a,http://b");
+  s.node.acceptsConnections = false;
+  const db = s.connect("main");
+  for (const _ of numbers(connectionsMax() - CONNECTIONS)) s.pending.onStart("a");
+  await db.execute("DELETE FROM t");
+  deepStrictEqual(s.node.requests, ["http://b/v1/databases/main/execute"]);
+});
+
+Deno.test("calls wait without using up attempts while their only node has too many abandoned ones", async () => {
+  const s = openBlocked(/never/);
+  s.node.acceptsConnections = false;
+  const db = s.connect("main");
+  for (const _ of numbers(connectionsMax() - 3 * CONNECTIONS)) s.pending.onStart("a");
+  for (const _ of numbers(8)) {
+    await s.start(100, () => db.query("SELECT 1", [], { timeoutMs: 50 })).then(() => s.pass(50));
+  }
+  ok(s.pending.total() <= connectionsMax() - CONNECTIONS, `${s.pending.total()} attempts are pending`);
+  for (const _ of numbers(CONNECTIONS)) s.pending.onStart("a");
+  const write = db.execute("DELETE FROM t", [], { idempotencyKey: false });
+  await s.pass(5_000);
+  s.node.responds = /./;
+  for (const _ of numbers(2 * CONNECTIONS)) s.pending.onSettled("a");
+  await Promise.all([write, s.pass(200)]);
+});
+
+Deno.test("PendingConnections forgets attempts whose end is never reported", () => {
+  let nowMs = 0;
+  const pending = new PendingConnections(() => nowMs);
+  for (const host of ["a:1", "a:1", "b"]) pending.onStart(host);
+  pending.onSettled("unknown");
+  const stuck = () => ["http://a:1/prefix", "http://b", "http://c"].map((url) => pending.isStuck(url, 1));
+  deepStrictEqual([pending.total(), stuck()], [3, [true, false, false]]);
+  nowMs = 2_000;
+  deepStrictEqual(stuck(), [true, true, false]);
+  nowMs = 60_000;
+  deepStrictEqual([pending.total(), stuck()], [0, [false, false, false]]);
 });

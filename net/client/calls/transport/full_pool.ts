@@ -49,9 +49,13 @@ export function watchConnections(channels: Channels | undefined): void {
   });
 }
 
-// This cannot wait for the first client, which may reuse a connection that the application opened.
 const { process: node } = globalThis as { readonly process?: NodeProcess };
-if (node?.versions?.undici) watchConnections(node.getBuiltinModule?.("node:diagnostics_channel"));
+/** Undefined in other runtimes. */
+export const UNDICI_CHANNELS: Channels | undefined = node?.versions?.undici
+  ? node.getBuiltinModule?.("node:diagnostics_channel")
+  : undefined;
+// This cannot wait for the first client, which may reuse a connection that the application opened.
+watchConnections(UNDICI_CHANNELS);
 
 /**
  * Requests `/livez` on a new connection, if the node's connections are busy and none of them carries a probe. A probe

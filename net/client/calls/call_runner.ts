@@ -500,13 +500,16 @@ export class CallRunner {
 
   /** Like `nextNode`, but avoids the nodes that accept no connections. Returns undefined if no other node is left. */
   #nextAcceptingNode(progress: Progress, nowMs: number): string | undefined {
-    const { call, cluster, unusable } = progress;
+    const { call, cluster: { topology }, tried, unusable } = progress;
     const url = this.#nextNode(progress, nowMs);
     if (call.skipsQueue || !this.#queues?.isBacklogged(url, nowMs)) return url;
-    return cluster.topology.order(call.purpose, nowMs).find((other) =>
-      !unusable.has(other) && !cluster.topology.isPaused(other, nowMs) &&
-      !this.#queues!.isBacklogged(other, nowMs)
+    const backlogged = topology.urls.filter((each) => this.#queues!.isBacklogged(each, nowMs));
+    // These nodes must not cancel the backoff after a failure on another one.
+    progress.tried = [...new Set([...tried, ...backlogged])];
+    const others = topology.order(call.purpose, nowMs).filter((each) =>
+      !backlogged.includes(each) && !unusable.has(each) && !topology.isPaused(each, nowMs)
     );
+    return others.find((each) => !tried.includes(each)) ?? others[0];
   }
 
   /**

@@ -21,14 +21,71 @@ export type CheckCredential = (
 
 type Handler = (request: never, timeoutMs: Milliseconds, from: Caller) => Promise<unknown>;
 
-const CHECKED_FIRST = [
-  ...WRITE_METHODS,
-  "write_queued",
-  "mount_acquire",
-  "mount_acquire_directory",
-  "mount_read",
-  "mount_commit",
-] as const;
+/**
+ * When the called node checks a request's credential:
+ * - `first`: before it runs the handler
+ * - `afterward`: before it responds, because a deposed leader learns of a revocation only while it confirms a read
+ * - `handler`: the handler checks it
+ * - `never`: the request has none. The calling node has applied the rule in `net/server/access/method_needs.ts`, or
+ * makes the call for itself.
+ */
+type Strategy = "first" | "afterward" | "handler" | "never";
+
+/** A missing method is a compile error. */
+const STRATEGIES: Readonly<Record<keyof PeerHandlers, Strategy>> = {
+  ...each("first", WRITE_METHODS),
+  ...each("first", [
+    "write_queued",
+    "mount_acquire",
+    "mount_acquire_directory",
+    "mount_read",
+    "mount_commit",
+  ]),
+  query: "afterward",
+  transaction: "handler",
+  // The calling node has confirmed the credential with a quorum.
+  ...each("never", ["create_database", "drop_database", "rollback_check", "rollback", "clear_mark"]),
+  ...each("never", [
+    "import_begin",
+    "import_pages",
+    "import_finish",
+    "import_finish_unchanged",
+    "import_abort",
+  ]),
+  ...each("never", ["branch", "branch_state", "fleet_step", "fleet_step_since_0_8"]),
+  ...each("never", ["add_member", "remove_member", "change_member", "transfer", "begin_index_range"]),
+  // These serve a call that is checked elsewhere, or that needs only the calling node's own check.
+  ...each("never", ["copy_template", "copy_on_first_use", "pass_on", "queued_write", "backup_failure"]),
+  ...each("never", ["list_databases", "describe_database", "read_changes", "read_frames", "pin_history"]),
+  ...each("never", ["read_spooled", "close_spooled", "activity", "cancel", "statistics", "mysql_texts"]),
+  ...each("never", [
+    "members",
+    "traffic",
+    "fleet_view",
+    "fleet_locate",
+    "fleet_moved",
+    "fleet_describe_moved",
+  ]),
+  ...each("never", [
+    "mount_renew",
+    "mount_release",
+    "mount_fence",
+    "mount_record",
+    "mount_access",
+    "mount_list",
+  ]),
+  // No client makes these calls.
+  ...each("never", ["who", "join", "introduce", "set_addresses", "standing", "health", "free_bytes"]),
+  ...each("never", ["log_mark", "log_entry", "page", "fork_suspected", "archive", "fleet_report"]),
+  ...each("never", ["snapshot_begin", "snapshot_pages", "snapshot_end", "executor_ended"]),
+};
+
+function each<Method extends keyof PeerHandlers>(
+  strategy: Strategy,
+  methods: readonly Method[],
+): Record<Method, Strategy> {
+  return Object.fromEntries(methods.map((method) => [method, strategy])) as Record<Method, Strategy>;
+}
 
 export function credentialCheck(group: Group, passed: ForwardedMessages): CheckCredential {
   const { driver, reads, versions, options: { clock, log, store } } = group;
@@ -53,17 +110,18 @@ export function credentialCheck(group: Group, passed: ForwardedMessages): CheckC
   };
 }
 
-/** Adds the check to the handlers. `HeldTransactions` checks the steps of a transaction itself. */
+/** Adds the check to the handlers. */
 export function withCredentialChecks(handlers: PeerHandlers, check: CheckCredential): PeerHandlers {
-  const checkFirst = (handler: Handler): Handler => (request, timeoutMs, from) => {
-    const run = (): Promise<unknown> => handler(request, timeoutMs, from);
-    return check((request as WithCredential).credential, timeoutMs)?.then(run) ?? run();
+  const checked = (handler: Handler, strategy: Strategy): Handler => {
+    if (strategy === "never" || strategy === "handler") return handler;
+    return (request, timeoutMs, from) => {
+      const run = (): Promise<unknown> => handler(request, timeoutMs, from);
+      const checkNow = () => check((request as WithCredential).credential, timeoutMs);
+      return strategy === "first" ? checkNow()?.then(run) ?? run() : run().finally(checkNow);
+    };
   };
-  return {
-    ...handlers,
-    ...Object.fromEntries(CHECKED_FIRST.map((method) => [method, checkFirst(handlers[method])])),
-    // A deposed leader learns of a revocation only while it confirms the read.
-    query: (request, timeoutMs, from) =>
-      handlers.query(request, timeoutMs, from).finally(() => check(request.credential, timeoutMs)),
-  };
+  const methods = Object.keys(STRATEGIES) as (keyof PeerHandlers)[];
+  return Object.fromEntries(
+    methods.map((method) => [method, checked(handlers[method], STRATEGIES[method])]),
+  ) as PeerHandlers;
 }

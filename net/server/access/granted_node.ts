@@ -14,7 +14,7 @@ import { callerOf, withoutDiagnostics } from "./callers.ts";
 import { rejectEndUser, requirePlainCall, storedKey, withSentKey } from "./end_users.ts";
 import { grantedRanges } from "./granted_ranges.ts";
 import { GrantedTransaction, rightOf } from "./granted_transaction.ts";
-import { CHECKED_AFTERWARD, CONFIRMED_FIRST } from "./revocation_checks.ts";
+import { type Need, NEEDS, type Rule } from "./method_needs.ts";
 import type { StoredCredential } from "./stored_credential.ts";
 import { temporaryQualifier } from "./temporary_access.ts";
 import { templateOf } from "./tenant_creation.ts";
@@ -28,7 +28,6 @@ import {
   requireOutcomes,
   requirePermission,
   requireTimeout,
-  type Right,
 } from "../../common/principal.ts";
 import { accessPlanOf } from "../sessions/statement_plan.ts";
 import type { MountRequest } from "../../../core/service/mounts.ts";
@@ -39,112 +38,6 @@ type CheckToken = () => void | Promise<void>;
 
 /** Called when a procedure call is rejected. Returns the reason for the error message, if it is known. */
 type ExplainCall = (module: string, database: string) => string | undefined;
-
-/**
- * The access that a method requires:
- * - `nothing`: none
- * - `token`: any valid token
- * - `state`: the monitor role, or read permission on the named database
- * - `name`: the same as `state`, but permission to call the database's procedures is also enough
- * - `statement`: the access depends on the SQL statement, and `GrantedCaller` checks it
- * - `mount`: schema permission on every database of the mount
- * - a `Right`: that permission on the named database
- * - a `RoleNeed`: that role
- */
-type Need = "nothing" | "token" | "name" | "statement" | "state" | "mount" | Right | RoleNeed;
-
-/**
- * A required role, and the action that the error message mentions. The role `member` means that only other
- * nodes may make the call.
- */
-type RoleNeed = readonly [role: "monitor" | "admin" | "member", action: string];
-
-/**
- * The access that each NodeService method or property requires. A missing entry is a compile error, and
- * clients cannot access anything that is not listed.
- */
-const NEEDS: { readonly [K in keyof NodeService]: Need } = {
-  nodeId: "nothing",
-  clusterId: "nothing",
-  isReady: "nothing",
-  supports: "nothing",
-  runsHere: "nothing",
-  httpAddresses: "nothing",
-  traits: "nothing",
-  changeIndex: "nothing",
-  schemaIndex: "nothing",
-  watch: "nothing",
-  keepMysqlText: "nothing",
-  // The override authorizes the subscription, because its errors must go to the listener.
-  live: "nothing",
-  // Clients use this to discover the leader and the other nodes.
-  cluster: "token",
-  traffic: "token",
-  listDatabases: "token",
-  hasFleetStore: "nothing",
-  fleetView: "token",
-  listMoved: "token",
-  describeMoved: "token",
-  describeMounts: "token",
-  locate: "name",
-  // The override requires the admin role for all steps but one.
-  fleetStep: "token",
-  describeDatabase: "name",
-  activity: "state",
-  statistics: "state",
-  clusterStatistics: "token",
-  query: "statement",
-  confirmReads: "token",
-  // Only an authorized query returns a result's id, and protocols never accept one from a client.
-  readSpooled: "token",
-  closeSpooled: "nothing",
-  write: "statement",
-  beginTransaction: "statement",
-  backup: "read",
-  backupFailure: "read",
-  changes: "read",
-  readChanges: "read",
-  branch: "read",
-  diff: "read",
-  openPages: "read",
-  startReplica: "read",
-  exportReplica: "read",
-  readFrames: "read",
-  writeOutcome: "statement",
-  // Write permission is enough. Canceling discards another client's changes, but any writer could already
-  // undo those changes.
-  cancel: "write",
-  listConsumers: "read",
-  // Read permission is not enough. A consumer uses disk space, and moving or deleting it makes its owner miss changes.
-  acknowledge: "write",
-  deleteConsumer: "write",
-  createDatabase: "schema",
-  dropDatabase: "schema",
-  restore: "schema",
-  restoreAsOf: "schema",
-  rollback: "schema",
-  // Writing raw pages can change anything, including the schema.
-  openPageWriter: "schema",
-  acquireMount: "mount",
-  renewMount: "mount",
-  recordMount: "mount",
-  accessMount: "mount",
-  releaseMount: "mount",
-  fenceMount: "mount",
-  readMount: "mount",
-  commitMount: "mount",
-  clearMark: ["admin", "unmark a database"],
-  metrics: ["monitor", "read the metrics"],
-  checkpoint: ["admin", "run a checkpoint"],
-  addMember: ["admin", "add a member"],
-  removeMember: ["admin", "remove a member"],
-  changeMember: ["admin", "change a member"],
-  transferLeadership: ["admin", "transfer leadership"],
-  beginIndexRange: ["admin", "start a new range of log indexes"],
-  takeOverArchive: ["admin", "take over an archive"],
-  forward: ["member", "forward a message"],
-  handleForwarded: ["member", "handle forwarded messages"],
-};
 
 type PropertyName = {
   [K in keyof NodeService]: NodeService[K] extends (...given: never[]) => unknown ? never : K;
@@ -398,7 +291,7 @@ class GrantedNode {
   static {
     const names = Object.keys(NEEDS) as (keyof NodeService)[];
     for (const name of names) {
-      const need = NEEDS[name];
+      const rule = NEEDS[name] as Rule | "nothing";
       const member = name in PROPERTIES
         ? {
           get(this: GrantedNode): unknown {
@@ -407,7 +300,7 @@ class GrantedNode {
         }
         : {
           value(this: GrantedNode, ...given: unknown[]): unknown {
-            return this.#client.call(name, need, given);
+            return this.#client.call(name, rule, given);
           },
         };
       Object.defineProperty(this.prototype, name, member);
@@ -437,9 +330,9 @@ class GrantedCaller {
     this.#explain = explain;
   }
 
-  call(name: keyof NodeService, need: Need, given: readonly unknown[]): unknown {
-    if (need === "nothing") return this.#run(name, given);
-    const result = this.#checkAndRun(name, need, given);
+  call(name: keyof NodeService, rule: Rule | "nothing", given: readonly unknown[]): unknown {
+    if (rule === "nothing") return this.#run(name, given);
+    const result = this.#checkAndRun(name, rule, given);
     if (!(result instanceof Promise) || !this.principal.grants.some(({ right }) => right === "call")) {
       return result;
     }
@@ -452,19 +345,19 @@ class GrantedCaller {
     return isHidden && error instanceof NodeError ? withoutDiagnostics(error) : error;
   }
 
-  #checkAndRun(name: keyof NodeService, need: Exclude<Need, "nothing">, given: readonly unknown[]): unknown {
+  #checkAndRun(name: keyof NodeService, { need, revocation }: Rule, given: readonly unknown[]): unknown {
     try {
       // An end user's client needs these two to follow a move.
       const isForRouting = name === "fleetView" || name === "locate";
       if (need !== "statement" && !isForRouting) rejectEndUser(this.principal, "serve the request");
-      const checked = (CONFIRMED_FIRST.has(name) ? this.stored?.checkCurrent() : undefined) ??
+      const checked = (revocation === "first" ? this.stored?.checkCurrent() : undefined) ??
         this.checkToken();
       return andThen(checked, () => {
         this.#authorize(need, given[0]);
         const result = this.#run(name, given);
-        const isRechecked = this.stored !== undefined && name in CHECKED_AFTERWARD &&
+        const isRechecked = this.stored !== undefined && typeof revocation === "object" &&
           result instanceof Promise;
-        return isRechecked ? this.#recheck(name, need, given[0], result) : result;
+        return isRechecked ? this.#recheck(name, need, given[0], result, revocation.afterward) : result;
       });
     } catch (error) {
       return Promise.reject(error);
@@ -474,9 +367,10 @@ class GrantedCaller {
   /** An error is withheld too, because it can reveal data. */
   async #recheck(
     name: keyof NodeService,
-    need: Exclude<Need, "nothing">,
+    need: Need,
     subject: unknown,
     result: Promise<unknown>,
+    release: (result: never, node: NodeService) => unknown,
   ): Promise<unknown> {
     const { grants } = this.principal;
     await result.catch(() => {});
@@ -487,7 +381,7 @@ class GrantedCaller {
         if (name === "query") this.authorizeRead(subject as QueryRequest, databaseOf(subject)!);
       }
     } catch (error) {
-      await result.then((value) => CHECKED_AFTERWARD[name]!(value as never, this.node)).catch(() => {});
+      await result.then((value) => release(value as never, this.node)).catch(() => {});
       throw error;
     }
     return await result;
@@ -510,7 +404,7 @@ class GrantedCaller {
    * @param subject the database name, or a request that contains the name. It is used only if `need` applies
    * to a database.
    */
-  #authorize(need: Exclude<Need, "nothing">, subject: unknown): void {
+  #authorize(need: Need, subject: unknown): void {
     if (need === "token" || need === "statement") return;
     const { principal } = this;
     if (need === "mount") {

@@ -34,8 +34,11 @@ export function requirePathCount(count: number): void {
   );
 }
 
-/** Whether a symbolic link's target is outside the directory, even if only through other links. */
-export function leavesDirectory(disk: LocalDirectory, path: Path): boolean {
+/**
+ * Whether a symbolic link's target is outside the directory.
+ * @param followsLinks whether to resolve other links in the target, instead of treating them as directories
+ */
+export function leavesDirectory(disk: LocalDirectory, path: Path, followsLinks = true): boolean {
   let resolved = parentOf(path);
   let remaining = [path.slice(path.lastIndexOf("/") + 1)];
   let linkCount = 0;
@@ -43,7 +46,7 @@ export function leavesDirectory(disk: LocalDirectory, path: Path): boolean {
     if (name === "" || name === ".") continue;
     if (name === ".." && resolved === TOP) return true;
     const next = name === ".." ? parentOf(resolved) : joinPath(resolved, name);
-    if (typeOf(disk.status(next)) !== "symlink") {
+    if ((linkCount > 0 && !followsLinks) || typeOf(disk.status(next)) !== "symlink") {
       resolved = next;
       continue;
     }

@@ -33,7 +33,8 @@ export async function uploadFirstCopy(
   copy.reset();
   const files = presentFiles(await copy.scan(turns));
   requireWithinLimits(files, 0);
-  const links = outsideLinks(state, files);
+  // A link that leaves only through another link, which may be excluded, gets the warning of every start.
+  const links = outsideLinks(state, files).filter((path) => leavesDirectory(copy.disk, path, false));
   if (links.length > 0) throw new DirectoryError(outsideLinksMessage(links));
   const listing = remote.pageCount === 0 ? undefined : await state.tree.listAll();
   const leftovers = [...listing?.rows.keys() ?? []];

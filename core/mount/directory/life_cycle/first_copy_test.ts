@@ -32,6 +32,17 @@ Deno.test("a first mount stores local files only with --import, and a standby's 
     deepStrictEqual(b.disk.describe(), a.disk.describe((path) => /^\.walraft|log$/.test(path)));
   }));
 
+Deno.test("a link fails the first upload only if it leaves the directory both as written and as resolved", () =>
+  withMachines(async (a) => {
+    await a.unmounted.put("dir/sub/key", "secret");
+    await a.unmounted.symlink("excluded.log", "/volume");
+    await a.unmounted.symlink("dir/photos", "../excluded.log/photos");
+    await a.unmounted.symlink("deep", "dir/sub");
+    await a.unmounted.symlink("inside", "deep/../../dir");
+    await a.mount(IMPORT);
+    match(a.log, /Warning: symbolic links lead out.*replicated: dir\/photos\. /);
+  }));
+
 Deno.test("no machine starts from an interrupted import, which only its own machine repeats", () =>
   withMachines(async (a, b, { client }) => {
     const options = { imports: true, hasNamedImport: true };

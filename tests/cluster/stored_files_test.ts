@@ -62,6 +62,8 @@ lrwxrwxrwx            7 2023-11-14T22:13:20Z link -> a/large
   const all = await walraft(["files", "extract", "stored", `${directory.path}/all`, "--url", url]);
   deepStrictEqual([all.code, all.stderr], [0, ""]);
   deepStrictEqual(Deno.readFileSync(`${directory.path}/all/link`), LARGE);
+  const { statements } = await db.statistics();
+  deepStrictEqual(statements.filter(({ sql, internal }) => sql.startsWith("SELECT") && !internal), []);
   match((await files("extract", "stored", `${directory.path}/all`)).err, /it is not empty/);
   equal((await files("extract", "stored", `${directory.path}/some`, "./a/")).code, 0);
   deepStrictEqual([namesIn("some"), namesIn("some/a").length], [["a"], 2]);

@@ -11,6 +11,7 @@ import { isWalraftError, type SqlRowArray } from "../../client/mod.ts";
 import type { StateOptions } from "../backup/file_options.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import { withCopy } from "../tables/copied_database.ts";
+import { MOUNT_MARK } from "../../../core/sql_text/statement_options.ts";
 
 export interface SourceOptions extends StateOptions, Pick<ConnectionOptions, "timeoutMs"> {
   readonly database: string;
@@ -69,7 +70,9 @@ export async function readStoredFiles(
     await visitRows(query(selectFiles(selection)), tracking);
   };
   try {
-    await read((sql) => database.stream(sql, [], { ...call, rows: "arrays", integers: "bigint" }));
+    await read((sql) =>
+      database.stream(MOUNT_MARK + sql, [], { ...call, rows: "arrays", integers: "bigint" })
+    );
   } catch (error) {
     const codes = [
       "view_expired",

@@ -9,6 +9,7 @@ import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import { CREATE_QUOTAS } from "../../core/service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
+import { LASTING_MS } from "../../core/group/read_failures.ts";
 
 const MIB = 1024 * 1024;
 
@@ -219,10 +220,16 @@ Deno.test("a raised quota takes effect on an idle node even if the first attempt
   const { readerGate } = cluster.member(1);
   readerGate.hold();
   await setQuota(cluster, "full", { size: MIB });
+  const isLogged = () => cluster.events.some(({ name }) => name.endsWith("_unreadable"));
   readerGate.release();
-  ok(cluster.events.some(({ name }) => name === "quotas_unreadable"));
-  await cluster.advance(2_000);
+  await cluster.advance(LASTING_MS);
   await run(cluster, "full", fill(MIB / 2));
+  readerGate.hold();
+  await setQuota(cluster, "full", { size: 2 * MIB });
+  ok(!isLogged(), "a short failure is not an error");
+  await cluster.advance(2 * LASTING_MS);
+  ok(cluster.events.some(({ name }) => name === "quotas_unreadable"));
+  readerGate.release();
   await cluster.close();
 });
 

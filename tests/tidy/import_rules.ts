@@ -68,7 +68,7 @@ const GROUP_ORDER = `
   database_name.ts call_types.ts group_calls.ts final_call.ts disk_reserve.ts group_context.ts
   driver.ts patches/ members/
   reads/ live/
-  settings_reader.ts quotas/ system_tables/
+  read_failures.ts settings_reader.ts quotas/ system_tables/
   concurrent/ writes/ mounts/ timers/ holds/
   storage/ branches/ health/
   archive_record.ts archive_service.ts fleet/

@@ -145,10 +145,16 @@ const DATABASES = {
     "A restored database needs an application's functions, collations or modules, so some tables or indexes were only partly checked.",
   ],
   tokens_restored: ["warn", "A restore changed the cluster's tokens. Review them as the event advises."],
-  quotas_unreadable: ["error", "The node could not read the quotas."],
-  own_tables_unreadable: ["error", "The node could not read the list of databases that have system tables."],
+  quotas_unreadable: ["error", "For ten seconds, the node could not read the quotas."],
+  own_tables_unreadable: [
+    "error",
+    "For ten seconds, the node could not read the list of databases that have system tables.",
+  ],
   own_tables_not_unlisted: ["warn", "A stale row remains in the list of databases that have system tables."],
-  history_holds_unreadable: ["error", "The node could not read which history consumers and replicas need."],
+  history_holds_unreadable: [
+    "error",
+    "For ten seconds, the node could not read which history consumers and replicas need.",
+  ],
   history_not_held: ["warn", "A consumer's or replica's hold on history could not be renewed."],
   consumer_expired: [
     "error",
@@ -201,7 +207,7 @@ const STATEMENTS = {
   timer_failed: ["warn", "A timer started failing. The leader logs the full error."],
   timer_late: ["warn", "A timer is ten seconds late."],
   timer_events_left_out: ["warn", "The number of timer events that the rate limit suppressed."],
-  timers_unreadable: ["error", "The leader could not read the timers, so they may not run."],
+  timers_unreadable: ["error", "For ten seconds, the leader could not read the timers, so they may not run."],
 } satisfies EventTable;
 
 const ARCHIVE = {

@@ -5,6 +5,7 @@ import type { PageStore } from "../../pages/page_store.ts";
 import { describeDatabase } from "../reads/read_path.ts";
 import { DueTimers, type DueTimersDeps, waitOf } from "./due_timers.ts";
 import { recordKey, type ScheduledRun, ScheduledRuns, type ScheduledRunsDeps } from "./scheduled_runs.ts";
+import { ReadFailures } from "../read_failures.ts";
 
 interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
   readonly writes: DueTimersDeps["writes"] & ScheduledRunsDeps["writes"];
@@ -44,6 +45,7 @@ const SLOW_MS = 1_000;
  */
 export class TimerRunner {
   readonly #deps: TimerRunnerDeps;
+  readonly #failures = new ReadFailures();
   readonly due: DueTimers;
   readonly #noted: ScheduledRuns;
   #databases = new Map<string, TimerState>();
@@ -131,11 +133,15 @@ export class TimerRunner {
     try {
       const [listed, noted] = await Promise.all([this.#listed(), this.#noted.read()]);
       if (databases !== this.#databases) return;
+      this.#failures.reset();
       for (const [name, hasCron] of listed) this.#begin(name, hasCron, noted.get(recordKey(name, hasCron)));
     } catch (error) {
       if (databases !== this.#databases) return;
-      this.#deps.events.event("timers_unreadable", { error: String(error) });
-      this.#listMs = this.#deps.clock.nowMs() + RETRY_MS;
+      const nowMs = this.#deps.clock.nowMs();
+      if (this.#failures.onFailure(nowMs)) {
+        this.#deps.events.event("timers_unreadable", { error: String(error) });
+      }
+      this.#listMs = nowMs + RETRY_MS;
       this.#nextMs = Math.min(this.#nextMs, this.#listMs);
     }
   }

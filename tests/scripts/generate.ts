@@ -24,6 +24,8 @@ const COUNTERS: readonly string[] = [
   "INSERT INTO log (v) VALUES ({last_insert_rowid()|changes()})",
   "SELECT printf('<# %d>', {last_insert_rowid()|changes()}) AS r",
 ];
+/** The count must survive whatever ran since the last write, such as a savepoint or a query. */
+const CHANGES = "{SELECT printf('<# %d>', changes()) AS r|INSERT INTO log (v) VALUES (changes())}";
 const FAILURES: readonly string[] = [
   "INSERT {|OR ROLLBACK }INTO t (v) VALUES (#), (#)",
   "INSERT INTO log VALUES (#, 1), (#, 2)",
@@ -139,7 +141,12 @@ export function generateScript(random: SeededRandom): Script {
       const body = (opens = false): string[] => block(depth + 1, isInTransaction || opens);
       return random.pick(features)({ random, isInTransaction, body });
     }).flat();
-  return withMistake(block(0, false).map((template, i) => fill(template, 100 + i, random)), random);
+  const share = random.pick([0, 0.2, 0.5]);
+  // `.once` applies to the next statement, which must be a query.
+  const templates = block(0, false).flatMap((template) =>
+    template !== ".once" && random.chance(share) ? [template, CHANGES] : [template]
+  );
+  return withMistake(templates.map((template, i) => fill(template, 100 + i, random)), random);
 }
 
 function fill(template: string, number: number, random: SeededRandom): string {

@@ -9,6 +9,7 @@ import { quotedName, type TextQuery } from "../sql_text/table_references.ts";
 import { SqliteError } from "./engine.ts";
 import { textQueryIn } from "./rebuilds/session_queries.ts";
 import type { SqlSession } from "./sql_session.ts";
+import { virtualTableOf } from "../sql_text/virtual_table.ts";
 
 export interface Integrity {
   /** The first few signs of corruption. */
@@ -39,8 +40,10 @@ const INDEX_PROBLEM =
   /^(?:row \d+ (?:missing|values differ) from|non-unique entry in|wrong # of entries in|rowid not at .*? of) index (.*)$/s;
 const KEY_PROBLEM = /^row not in PRIMARY KEY order /;
 const COLUMN_PROBLEM = /^\S+ value in (.*)$/s;
-/** Matches SQL that may call a function or use a collation. */
-const CALLS = /[\w"`\]](?<!\b(?:IN|AND|OR|NOT|WHERE))\s*\(|\b(?:LIKE|GLOB|REGEXP|MATCH|COLLATE)\b|->/i;
+/** The operators that call a function or use a collation. */
+const CALLING_OPERATOR = /^(?:LIKE|GLOB|REGEXP|MATCH|COLLATE)$/i;
+/** Matches a token that is a function's name if a parenthesis follows it. */
+const FUNCTION_NAME = /^(?!(?:IN|AND|OR|NOT|WHERE)$)[\w"`[\u0080-\uffff]/i;
 
 const TABLES = "(SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage > 0) AS t";
 const INDEXES = `${TABLES}, pragma_index_list(t.name) AS i`;
@@ -100,7 +103,7 @@ export class IntegrityCheck {
   /** @returns false if the node lacks the table's module or tokenizer */
   #checkVirtualTable(table: string, sql: string, checksContent: boolean): boolean {
     // FTS5 loads its tokenizer only for a search.
-    const rest = checksContent && /\bUSING\W+fts5\b/i.test(sql) ? "('a') LIMIT 1" : "LIMIT 0";
+    const rest = checksContent && virtualTableOf(sql)?.module === "fts5" ? "('a') LIMIT 1" : "LIMIT 0";
     const missing = errorOf(
       () => this.#query(`SELECT 1 FROM ${quotedName(table)} ${rest}`, []),
       MISSING_EXTENSION,
@@ -191,7 +194,7 @@ export class IntegrityCheck {
     const key = columns.filter(({ isKey }) => isKey);
     const where = from(index.sql, "where");
     // A condition can also reach a function or a collation through a column.
-    const hasKnownRows = where === "" || !(CALLS.test(where) || this.#standInsOf(table.sql).length > 0);
+    const hasKnownRows = where === "" || !(mayCall(where) || this.#standInsOf(table.sql).length > 0);
     if (hasKnownRows) {
       // SQLite would search a WITHOUT ROWID table for the other columns of a UNIQUE constraint's index.
       const readable = table.storage !== undefined && index.sql === "" ? key : columns;
@@ -213,7 +216,7 @@ export class IntegrityCheck {
     const isReplaceable = !hasKnownRows ||
       columns.some(({ kind, collation }) =>
         collation !== "binary" || kind === "virtual" ||
-        (kind === "expression" && CALLS.test(from(index.sql, "(")))
+        (kind === "expression" && mayCall(from(index.sql, "(")))
       );
     if (hasFailed && !isReplaceable) return false;
     if (this.#standInsOf(`${table.sql}\n${index.sql}`).length > 0) return true;
@@ -248,6 +251,16 @@ function scanOf({ name }: Table, index: string | undefined, alias = ""): string 
 /** Returns the SQL from the first occurrence of a token, or "" if it has none. */
 function from(sql: string, token: string): string {
   return sql.slice(tokensOf(sql).find(({ text }) => foldCase(text) === token)?.start ?? sql.length);
+}
+
+/** Whether the SQL may call a function or use a collation. */
+function mayCall(sql: string): boolean {
+  return [...tokensOf(sql)].some(({ text }, at, tokens) => {
+    const previous = tokens[at - 1]?.text ?? "";
+    return text === "("
+      ? FUNCTION_NAME.test(previous)
+      : CALLING_OPERATOR.test(text) || previous + text === "->";
+  });
 }
 
 /** Runs the work, and returns SQLite's error if its message matches. */

@@ -5,6 +5,7 @@ import type { CompiledStatement } from "./compiled_statement.ts";
 import type { ResponseTarget } from "./results/result_encoder.ts";
 import type { SqlSession } from "./sql_session.ts";
 import type { EncodedFields } from "./values.ts";
+import { tokensOf } from "../sql_text/sql_tokens.ts";
 
 const COLUMNS: readonly ResultColumn[] = ["part", "name", "detail"].map((name) => ({
   name,
@@ -55,7 +56,9 @@ function describe(
   writer.integer(isReadOnly ? 1 : 0);
   writer.integer(engine.isExplain ? 1 : 0);
   // The rewrite of a vector search numbers anonymous parameters, which must still be reported without a name.
-  const numbered = new Set(sql.match(/\?\d+/g));
+  const numbered = new Set(
+    /\?\d/.test(sql) ? tokensOf(sql).map(({ text }) => text).filter((text) => /^\?\d/.test(text)) : [],
+  );
   for (let parameter = 0; parameter < engine.parameterCount; parameter += 1) {
     writer.startRow();
     text("parameter");

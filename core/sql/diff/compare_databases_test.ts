@@ -120,7 +120,7 @@ Deno.test("compareDatabases() pairs rows that SQLite considers equal: 1 and 1.0 
 
 Deno.test("compareDatabases() lists the rows of virtual tables but not of their shadow tables", async () => {
   const found = await changing(
-    `CREATE VIRTUAL TABLE notes USING fts5(content); INSERT INTO notes VALUES ('one'), ('two');
+    `CREATE VIRTUAL TABLE notes USING fts5(content /*, content = other */); INSERT INTO notes VALUES ('one'), ('two');
      CREATE VIRTUAL TABLE words USING fts5vocab(notes, row); CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1);
      CREATE VIRTUAL TABLE bare USING fts5(body, content='');
      CREATE TABLE docs_content (body)`,

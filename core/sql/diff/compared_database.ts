@@ -9,6 +9,7 @@ import { ViewFiles } from "../view_files.ts";
 import { quoted } from "../writer/stored_table.ts";
 import type { SpillOptions } from "../spill_space.ts";
 import { TemporarySpace } from "../temporary_file.ts";
+import { virtualTableOf } from "../../sql_text/virtual_table.ts";
 
 export interface ComparisonOptions extends SpillOptions {
   readonly engineFor: EngineFor;
@@ -64,8 +65,6 @@ const integer = (row: EngineStatement, column: number): number => Number(row.col
 
 /** A value of the `hidden` column in `PRAGMA table_xinfo`. The values 2 and 3 mark generated columns. */
 const HIDDEN_IN_VIRTUAL_TABLE = 1;
-/** Matches a full-text index whose content is stored in another table. */
-const EXTERNAL_CONTENT = /^CREATE VIRTUAL[^]*[(,]\s*content\s*=\s*(?!''|"")[^\s,)]/i;
 /**
  * PRAGMAs whose values are compared. The values are stored in the file header, and applications use them to
  * version their schema.
@@ -114,7 +113,10 @@ export class ComparedDatabase {
       (row) => ({ type: text(row, 0), name: text(row, 1), table: text(row, 2), sql: text(row, 3) }),
     );
     const kinds = new Map(this.#all("PRAGMA main.table_list", (row) => [text(row, 1), text(row, 2)]));
-    const external = new Set(entries.filter(({ sql }) => EXTERNAL_CONTENT.test(sql)).map(({ name }) => name));
+    // These full-text indexes store their content in another table.
+    const external = new Set(
+      entries.filter(({ sql }) => virtualTableOf(sql)?.options.get("content")).map(({ name }) => name),
+    );
     // SQLite detects shadow tables by name. If a full-text index `x` has an external content table named
     // `x_content`, SQLite wrongly reports that table as a shadow table.
     const isShadow = (name: string): boolean =>

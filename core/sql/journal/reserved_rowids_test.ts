@@ -32,6 +32,7 @@ Deno.test("ReservedRowids gives its rowids to a plain INSERT, unless the stateme
   using fixture = await open();
   fixture.database.execute("CREATE TABLE other (a)");
   const trigger = (when: string, body: string) => [KEYED, `CREATE TRIGGER g ${when} ON T BEGIN ${body}; END`];
+  const before = (value: string) => `CREATE TRIGGER g BEFORE INSERT ON t BEGIN SELECT ${value}; END`;
   const cases: readonly (readonly [schema: string[], sql: string, rowids: number[]])[] = [
     [[KEYED], TWO, [10, 11]],
     [[KEYED], "INSERT INTO t DEFAULT VALUES RETURNING a", [10]],
@@ -53,6 +54,19 @@ Deno.test("ReservedRowids gives its rowids to a plain INSERT, unless the stateme
     [trigger("INSERT", 'SELECT new.a, "new" . "id"'), ONE, [1]],
     [trigger("BEFORE INSERT", "SELECT new._rowid_"), ONE, [1]],
     [trigger("BEFORE INSERT", "SELECT new.a"), ONE, [10]],
+    [trigger("BEFORE INSERT", "SELECT 'new.id' /* new.id */"), ONE, [10]],
+    [trigger("BEFORE INSERT /* AFTER INSERT ON */", "SELECT new /* a */ . -- b\n [id]"), ONE, [1]],
+    [trigger("AFTER INSERT /* INSERT ON */", "SELECT new.id"), ONE, [10]],
+    [
+      [KEYED, 'CREATE TRIGGER IF NOT EXISTS main."after insert on" INSERT ON t BEGIN SELECT new.id; END'],
+      ONE,
+      [1],
+    ],
+    [["CREATE TABLE t (номер INTEGER PRIMARY KEY, a)", before("new.номер")], ONE, [1]],
+    [['CREATE TABLE t ("#" INTEGER PRIMARY KEY, a)', before('new."#"')], ONE, [1]],
+    [["CREATE TABLE t (id INTEGER PRIMARY KEY, a, Code AS ('N' || id))", before("new.code")], ONE, [1]],
+    [["CREATE TABLE t (id INTEGER PRIMARY KEY, a, code AS (id) STORED)", before("new.code")], ONE, [1]],
+    [["CREATE TABLE t (a, code AS (a))", before("new.code")], ONE, [10]],
     [trigger("BEFORE INSERT", "SELECT new.a"), TWO, [10, 11]],
     [trigger("AFTER INSERT", "SELECT new.id"), ONE, [10]],
     [trigger("BEFORE UPDATE", "SELECT new.id"), ONE, [10]],
@@ -216,4 +230,16 @@ Deno.test("ReservedRowids starts any other INSERT after the reserved rowids, and
     [10, 20, 21].map((id) => [id, "[7,8,9]", 21]),
   );
   strictEqual(fixture.insert(ONE, exact(3)), 3);
+});
+
+Deno.test("ReservedRowids finds AUTOINCREMENT only as a keyword", async () => {
+  using fixture = await open();
+  for (
+    const rest of ["-- AUTOINCREMENT\n", "DEFAULT 'autoincrement'", ', "autoincrement"', ", éautoincrement"]
+  ) {
+    fixture.reset(`CREATE TABLE t (id INTEGER PRIMARY KEY, a ${rest})`);
+    fixture.insert(ONE, atLeast(10));
+    fixture.insert("INSERT INTO t (a) SELECT 1", atLeast(20));
+    deepStrictEqual(fixture.rowids(), [10, 11], rest);
+  }
 });

@@ -10,6 +10,8 @@ import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
+import { hasKeywords } from "../../sql_text/keywords.ts";
+import { TokenReader } from "../../sql_text/token_reader.ts";
 
 /** Returns the rowid of the statement's row with the given number. */
 export const ROWID_FUNCTION = "walraft_rowid";
@@ -17,6 +19,7 @@ export const ROWID_NAME: RegExp = /^(?:rowid|oid|_rowid_)$/;
 /** Selects a table's INTEGER PRIMARY KEY. */
 export const ROWID_ALIAS = `SELECT name FROM pragma_table_info(?1)
   WHERE pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')`;
+const usesAutoincrement = hasKeywords("autoincrement");
 const UTF8 = new TextDecoder();
 
 export interface RowidTable {
@@ -107,21 +110,32 @@ function describe(name: string, strings: (sql: string) => string[]): RowidTable 
   const [key] = strings(ROWID_ALIAS).map(foldCase);
   const definitions = (type: string): string[] =>
     strings(`SELECT sql FROM sqlite_schema WHERE type = '${type}' AND tbl_name = ? COLLATE NOCASE`);
-  if (definitions("trigger").some((sql) => seesRowidBeforeInsert(sql, key))) return undefined;
+  // A generated column can be computed from the key.
+  const generated = strings("SELECT name FROM pragma_table_xinfo(?) WHERE hidden > 1").map(foldCase);
+  const keyColumns = key === undefined ? [] : [key, ...generated];
+  if (definitions("trigger").some((sql) => seesRowidBeforeInsert(sql, keyColumns))) return undefined;
   return {
     name,
     key,
     columns: strings("SELECT name FROM pragma_table_info(?)").map(foldCase),
-    isAutoincrement: definitions("table").some((sql) => /\bAUTOINCREMENT\b/i.test(sql)),
+    isAutoincrement: definitions("table").some(usesAutoincrement),
   };
 }
 
-/** A BEFORE INSERT trigger sees -1 for a rowid that SQLite chooses. This test errs toward true. */
-function seesRowidBeforeInsert(trigger: string, key = "rowid"): boolean {
-  const sql = foldCase(trigger);
-  if (!/\binsert\s+on\b/.test(sql) || /\bafter\s+insert\s+on\b/.test(sql)) return false;
-  const names = Array.from(sql.matchAll(/\bnew\W*?\.\s*["'`[]?(\w+)/g), ([, name]) => name!);
-  return names.some((name) => key.startsWith(name) || ROWID_NAME.test(name));
+/**
+ * A BEFORE INSERT trigger sees -1 for a rowid that SQLite chooses.
+ * @param keyColumns the lowercase names of the columns that can reveal the rowid
+ */
+function seesRowidBeforeInsert(trigger: string, keyColumns: readonly string[]): boolean {
+  const reader = new TokenReader(trigger);
+  reader.take("create trigger");
+  reader.takeQualifiedName();
+  if (!reader.take("before insert", "insert")) return false;
+  for (let token = reader.next(); token !== undefined; token = reader.next()) {
+    const column = foldCase(nameOf(token)) === "new" && reader.take(".") && reader.takeName();
+    if (typeof column === "string" && (keyColumns.includes(column) || ROWID_NAME.test(column))) return true;
+  }
+  return false;
 }
 
 function isGenerated(value: RowidValue, parameters: SqlParameters): boolean {

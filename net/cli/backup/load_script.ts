@@ -16,6 +16,7 @@ import type { Commit } from "../../client/scripts/script_sender.ts";
 import { controlOf, ScriptFailure } from "../../client/scripts/script_statement.ts";
 import { type LineStatement, ScriptTranslator } from "../scripts/script_translator.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
+import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 
 /** Calls `onStatement` for each statement in a script and returns the count. Errors include the file and line. */
 async function eachStatement(
@@ -44,7 +45,7 @@ async function eachStatement(
 
 /** Throws if a statement would access other files on the local machine. */
 function rejectOtherFiles({ keyword, text }: StatementText): void {
-  if (keyword === "ATTACH" || keyword === "DETACH" || /^VACUUM\b.*\bINTO\b/is.test(text)) {
+  if (keyword === "ATTACH" || keyword === "DETACH" || (keyword === "VACUUM" && hasKeywords("into")(text))) {
     throw new Error(`${keyword} cannot be loaded: a script may access only one database`);
   }
 }

@@ -8,10 +8,11 @@ import { type Sqlite, textQueryOf } from "../../client/native/native_sqlite.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";
 import { nameAt } from "./sql_names.ts";
+import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 
 const INSERT = /^INSERT\s+(?:OR\s+IGNORE\s+)?INTO\s+(?:["`[]?main["`\]]?\s*\.\s*)?/i;
 const ACTION = /\b(?:CASCADE|SET)\b/i;
-const UPSERT = /\bDO\s+UPDATE\b/i;
+const isUpsert = hasKeywords("do", "update");
 /** Finds the triggers and conflict clauses through which an insert can change existing rows. */
 const SIDE_EFFECTS = `SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema)
   WHERE tbl_name = ? COLLATE NOCASE AND (type = 'trigger' OR sql LIKE '%CONFLICT%REPLACE%')`;
@@ -146,7 +147,7 @@ export class PrivateForeignKeys {
   #shouldEnforce(sql: string): boolean {
     if (this.followsSqlite) return false;
     const table = nameAt(sql, INSERT.exec(sql)?.[0].length);
-    if (table === undefined || UPSERT.test(sql)) return true;
+    if (table === undefined || isUpsert(sql)) return true;
     if (!this.#sideEffects.has(table)) {
       this.#sideEffects.set(table, this.#db.prepare(SIDE_EFFECTS).get(table) !== undefined);
     }

@@ -5,8 +5,8 @@
 import { quoteName, quoteText } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { ENTRY, SHADOW, shadowsOf } from "./virtual_tables.ts";
+import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
 
-const CREATES_VIRTUAL = /^CREATE VIRTUAL TABLE\s+/;
 const CREATES_TABLE = /^CREATE TABLE (?=['"])/;
 const INSERTS = /^INSERT INTO (?=")/;
 
@@ -41,9 +41,9 @@ export class PythonDump {
     if (inserted !== undefined && inserted === this.#entered) return [];
     const entry = ENTRY.exec(sql);
     this.#entered = entry === null ? undefined : textAt(sql, entry[0].length);
-    const virtual = nameAt(sql, CREATES_VIRTUAL.exec(sql)?.[0].length);
-    if (virtual !== undefined && /\bUSING\s+(?:fts5|rtree)/i.test(sql)) {
-      this.#created.set(virtual, { sql, shadows: new Map() });
+    const virtual = sql.startsWith("CREATE VIRTUAL TABLE") ? virtualTableOf(sql) : undefined;
+    if (virtual !== undefined && /^(?:fts5|rtree)/.test(virtual.module)) {
+      this.#created.set(virtual.name, { sql, shadows: new Map() });
     }
     const shadow = inserted ?? (isWatching ? nameAt(sql, CREATES_TABLE.exec(sql)?.[0].length) : undefined);
     const [, owner = ""] = SHADOW.exec(shadow ?? "") ?? [];

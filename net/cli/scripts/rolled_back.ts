@@ -1,6 +1,7 @@
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { controlOf } from "../../client/scripts/script_statement.ts";
+import { withoutComments } from "../../../core/sql_text/keywords.ts";
 
 /** A PRAGMA such as `foreign_key_check` may name a table whose creation was skipped. */
 const CHECK_PRAGMA = /^PRAGMA\b[^=(]*_check\b/i;
@@ -32,7 +33,10 @@ export async function findRolledBack(
   return (statement) => {
     const { text, keyword, end } = statement;
     // A rollback does not undo connection settings.
-    if (controlOf(statement) !== undefined || (keyword === "PRAGMA" && !CHECK_PRAGMA.test(text))) {
+    if (
+      controlOf(statement) !== undefined ||
+      (keyword === "PRAGMA" && !CHECK_PRAGMA.test(withoutComments(text)))
+    ) {
       return false;
     }
     while (end > (ranges[next]?.end ?? Infinity)) next++;

@@ -9,8 +9,9 @@ import { type ScriptStatement, toScriptStatement } from "../../client/scripts/sc
 import { createdTable, isInternalTable, isVacuum } from "./skipped_statements.ts";
 import { divideStatement } from "./divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
-import { nameAt, textAt } from "./sql_names.ts";
+import { textAt } from "./sql_names.ts";
 import { shadowsOf, VirtualTables } from "./virtual_tables.ts";
+import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
 
 /** Storage and connection PRAGMAs. The cluster controls these settings, so they are skipped. */
 const FILE_SETTINGS: ReadonlySet<string> = new Set([
@@ -46,7 +47,6 @@ const NUMBERS_SEQUENCE = new RegExp(
   String.raw`^INSERT\s+INTO\s+${SEQUENCE}\s*\(rowid,\s*name,\s*seq\)\s*VALUES\s*\(\d+,\s*`,
   "i",
 );
-const CREATES_VIRTUAL = /^CREATE\s+VIRTUAL\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?/i;
 const CREATES_IF_MISSING = /^CREATE\s+TABLE\s+IF\s+NOT\s+EXISTS\s+/i;
 
 export interface LineStatement extends ScriptStatement {
@@ -128,7 +128,7 @@ export class ScriptTranslator implements Disposable {
    * The output of `.schema` contains such statements.
    */
   #isShadow(text: string): boolean {
-    const virtual = nameAt(text, CREATES_VIRTUAL.exec(text)?.[0].length);
+    const virtual = virtualTableOf(text)?.name;
     if (virtual !== undefined) {
       for (const shadow of shadowsOf({ name: virtual, sql: text })) this.#shadows.add(foldCase(shadow));
     }

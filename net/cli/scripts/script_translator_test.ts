@@ -2,6 +2,8 @@ import { deepStrictEqual } from "node:assert/strict";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
 import { PrivateDatabase } from "./private_database.ts";
 import { ScriptTranslator } from "./script_translator.ts";
+import { DatabaseSync } from "node:sqlite";
+import { quoteText } from "../../common/value_text.ts";
 
 function sent(script: string): unknown[] {
   using translator = new ScriptTranslator();
@@ -60,5 +62,29 @@ Deno.test("PrivateDatabase accepts the output of .schema", () => {
     db.finish();
   } finally {
     Deno.removeSync(directory, { recursive: true });
+  }
+});
+
+Deno.test("ScriptTranslator loads the rows of a full-text table whose definition mentions options in a comment", () => {
+  for (
+    const comment of ["content = other", "content=''", "columnsize=0", "USING rtree", "'CREATE VIRTUAL TABLE"]
+  ) {
+    const create = `CREATE VIRTUAL TABLE a USING fts5(t /* ${comment} */)`;
+    using db = new DatabaseSync(":memory:");
+    db.exec(`${create}; INSERT INTO a VALUES ('word')`);
+    const shadows = db.prepare("SELECT name, sql FROM sqlite_schema WHERE name != 'a'").all().flatMap(
+      ({ name, sql }) => {
+        const values = db.prepare(`SELECT * FROM ${name}`).columns().map((column) => `quote(${column.name})`);
+        const rows = db.prepare(`SELECT concat_ws(',', ${values}) AS row FROM ${name}`).all();
+        return [sql, ...rows.map(({ row }) => `INSERT INTO ${name} VALUES(${row})`)];
+      },
+    );
+    const entry = `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','a','a',0,${
+      quoteText(create)
+    })`;
+    deepStrictEqual(sent(["PRAGMA writable_schema=ON", entry, ...shadows].join(";")), [create, [
+      'INSERT INTO "a"(rowid,"t") VALUES (?,?)',
+      [1n, "word"],
+    ]]);
   }
 });

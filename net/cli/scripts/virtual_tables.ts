@@ -2,6 +2,8 @@ import { DatabaseSync, type SQLOutputValue } from "node:sqlite";
 import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
+import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
+import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 
 /**
  * Matches an INSERT into the schema table. sqlite3's `.dump` uses such an INSERT instead of CREATE VIRTUAL
@@ -10,8 +12,6 @@ import { nameAt, textAt } from "./sql_names.ts";
 export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
 /** Matches a name that may belong to a shadow table, and captures the name of its virtual table. */
 export const SHADOW = /^(.+)_[a-z]+$/s;
-const USES_FTS5 = /\bUSING\s+["'`[]?fts5\b/i;
-const USES_RTREE = /\bUSING\s+["'`[]?rtree/i;
 const TARGET = /^(?:INSERT\s+INTO|CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?)\s+/i;
 
 interface VirtualTable {
@@ -24,13 +24,12 @@ interface VirtualTable {
  * if `docs` is a full-text table with external content, `docs_node` and `docs_content` are ordinary tables.
  */
 export function shadowsOf({ name, sql }: VirtualTable): readonly string[] {
-  const suffixes = USES_RTREE.test(sql) ? ["node", "parent", "rowid"] : [];
-  if (USES_FTS5.test(sql)) {
+  const { module = "", options } = virtualTableOf(sql) ?? {};
+  const suffixes = module.startsWith("rtree") ? ["node", "parent", "rowid"] : [];
+  if (module === "fts5") {
     suffixes.push("data", "idx", "config");
-    if (!/\bcolumnsize\s*=\s*\W?0/i.test(sql)) suffixes.push("docsize");
-    if (!/\bcontent\s*=/i.test(sql) || /\bcontentless_unindexed\s*=\s*\W?1/i.test(sql)) {
-      suffixes.push("content");
-    }
+    if (options!.get("columnsize") !== "0") suffixes.push("docsize");
+    if (!options!.has("content") || options!.get("contentless_unindexed") === "1") suffixes.push("content");
   }
   return suffixes.map((suffix) => `${name}_${suffix}`);
 }
@@ -65,9 +64,11 @@ export class VirtualTables implements Disposable {
     const entry = ENTRY.exec(sql);
     if (entry !== null) {
       const name = textAt(sql, entry[0].length);
-      const create = textAt(sql, sql.lastIndexOf("'CREATE VIRTUAL TABLE"));
+      const definition = [...tokensOf(sql)].findLast(({ text }) => text.startsWith("'CREATE VIRTUAL TABLE"));
+      const create = definition && textAt(sql, definition.start);
       if (name === undefined || create === undefined) return undefined;
-      if (/\bfts5\b[^]*\bcontent\s*=\s*(?:''|"")/i.test(create)) {
+      const table = virtualTableOf(create);
+      if (table?.module === "fts5" && table.options.get("content") === "") {
         throw new Error(
           `the contentless table ${name} stores only an index, which cannot be added to a database that has tables; ` +
             "load the script into a new database",
@@ -94,11 +95,12 @@ export class VirtualTables implements Disposable {
     for (const { name, sql } of this.#tables.values()) {
       // A table such as fts5vocab computes its rows.
       if (shadowsOf({ name, sql }).length === 0) continue;
-      const isSearch = USES_FTS5.test(sql);
+      const { module, options } = virtualTableOf(sql)!;
+      const isSearch = module === "fts5";
       const table = quoteName(name);
       if (isSearch) yield* this.#options(name);
       // An external-content table is rebuilt from its content table.
-      if (isSearch && /\bcontent\s*=/i.test(sql)) {
+      if (isSearch && options.has("content")) {
         yield { sql: `INSERT INTO ${table}(${table}) VALUES ('rebuild')` };
         continue;
       }

@@ -11,6 +11,7 @@ import {
   type TypeNames,
 } from "./row_interfaces.ts";
 import { SCHEMA_STATEMENTS, SchemaCopy } from "./schema_copy.ts";
+import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 
 interface QueryContext {
   readonly db: Database;
@@ -28,9 +29,7 @@ export async function queryFunctions(path: string, context: QueryContext): Promi
   const { rows } = await db.query<{ sql: string }>(SCHEMA_STATEMENTS, [], { signal });
   const statements = rows.map(({ sql }) => sql);
   // An index hides the types of its expressions, so optional indexes are omitted.
-  const needsIndexes = [...statements, ...files.map(({ text }) => text)].some((sql) =>
-    /\bINDEXED\s+BY\b/i.test(sql)
-  );
+  const needsIndexes = [...statements, ...files.map(({ text }) => text)].some(hasKeywords("indexed", "by"));
   using copy = await SchemaCopy.open(
     statements.filter((sql) => needsIndexes || !sql.startsWith("CREATE INDEX")),
     report.warn,

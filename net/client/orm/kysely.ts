@@ -29,6 +29,7 @@ import type { CallOptions, SqlParameters } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { emptyIfMissing, type Target } from "./missing_database.ts";
 import { requireDatabase } from "./require_database.ts";
+import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 
 /** `new Kysely<Tables>({ dialect: new WalraftDialect(connect(urls, { database: "shop" })) })` */
 export class WalraftDialect implements Dialect {
@@ -230,12 +231,12 @@ class Connection implements DatabaseConnection {
   }
 }
 
+const hasReturning = hasKeywords("returning");
+
 /** Whether a statement that has result columns is a read. */
 function isRead(sql: string): boolean {
   const keyword = keywordOf(sql);
-  return keyword === "WITH"
-    ? !/\bRETURNING\b/i.test(sql)
-    : /^(?:SELECT|VALUES|EXPLAIN|PRAGMA)$/.test(keyword);
+  return keyword === "WITH" ? !hasReturning(sql) : /^(?:SELECT|VALUES|EXPLAIN|PRAGMA)$/.test(keyword);
 }
 
 /** Whether an ordinary query may succeed: a node is too old or cannot spool, or the database does not exist yet. */

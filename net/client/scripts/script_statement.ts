@@ -2,6 +2,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { type Control, parseControl } from "../../../core/sql_text/control.ts";
 import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import type { SqlParameter, SqlParameters, SqlStatement } from "../values/row_types.ts";
+import { isSelectCall } from "../../../core/sql_text/call_statement.ts";
 
 /** A statement for the runner. A command adds its own fields, such as the line or the output target. */
 export interface ScriptStatement extends Pick<StatementText, "text" | "kind" | "keyword"> {
@@ -40,7 +41,7 @@ export function controlOf({ kind, text }: ScriptStatement): Control | undefined 
 /** Whether the statement cannot write. A PRAGMA or a procedure call can, although it looks like a query. */
 export function isQuery({ sql }: SqlStatement): boolean {
   const { kind, keyword } = toScriptStatement(sql);
-  return kind === "read" && keyword !== "PRAGMA" && !/\bcall\s*\(/i.test(sql);
+  return kind === "read" && keyword !== "PRAGMA" && !isSelectCall(sql);
 }
 
 /** Estimates a statement's size in a request. */

@@ -1,5 +1,5 @@
 /** Explains a statement from the statistics without running it, and suggests indexes. */
-import { QUOTED, WORD } from "../../../core/sql_text/sql_tokens.ts";
+import { foldCase, QUOTED, tokensOf, unquote, WORD } from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlStatement } from "../../client/mod.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import type { ReadRows } from "../data/table_reader.ts";
@@ -89,12 +89,24 @@ async function mayBeIndexed(read: ReadRows, table: string, column: string): Prom
   return indexes.length > 0;
 }
 
+/** Returns the lowercase names of the columns whose definitions mention a collation. */
+function collatedColumns(definition: string): string[] {
+  let column = "";
+  return [...tokensOf(definition)].flatMap(({ text }, at, tokens) => {
+    const { text: previous, depth } = tokens[at - 1] ?? {};
+    if (previous === "(" ? depth === 0 : previous === "," && depth === 1) column = foldCase(unquote(text));
+    return foldCase(text) === "collate" ? [column] : [];
+  });
+}
+
 function createIndex(table: string, definition: string, keys: readonly KeyColumn[]): string {
   const columns = keys.filter(({ name }, at) => keys.findIndex((key) => key.name === name) === at);
-  const collated = definition.split(",").filter((part) => /COLLATE/i.test(part)).join().split(/\W+/);
+  const collated = collatedColumns(definition);
   const terms = columns.map(({ name, collation = "", isDescending }) => {
     // An index inherits the column's collation, so BINARY is spelled out if the column may have another one.
-    const binary = /^B(?:INARY)?$/.test(collation) && collated.includes(name) ? " COLLATE BINARY" : "";
+    const binary = /^B(?:INARY)?$/.test(collation) && collated.includes(foldCase(name))
+      ? " COLLATE BINARY"
+      : "";
     const clause = /^(?:NOCASE|RTRIM)$/.test(collation) ? ` COLLATE ${collation}` : binary;
     return inBackticks(name) + clause + (isDescending ? " DESC" : "");
   });

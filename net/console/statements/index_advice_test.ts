@@ -5,7 +5,7 @@ import { hasPlan, readAdvice } from "./index_advice.ts";
 
 const database = await SqlDatabase.open();
 database.batch([
-  "CREATE TABLE t(id INTEGER PRIMARY KEY, twice AS (id * 2), a, b REAL, name TEXT COLLATE NOCASE, at)",
+  "CREATE TABLE t(id INTEGER PRIMARY KEY, twice AS (id * 2), a, b REAL, name TEXT DEFAULT ',' COLLATE NOCASE, at)",
   "CREATE INDEX t_at ON t(at)",
   "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 500) INSERT INTO t SELECT i, i, i, i, i FROM n",
   "CREATE TABLE tiny(id INTEGER PRIMARY KEY, a)",

@@ -10,6 +10,9 @@ import { requireOneStatement } from "./local_checks.ts";
 import { forDeletedFile, openLocalFile, openSqlite } from "./local_file.ts";
 import { LocalRebuilds } from "./local_rebuilds.ts";
 import { overrideSqlClock } from "./sql_clock.ts";
+import { hasKeywords } from "../../../../core/sql_text/keywords.ts";
+
+const isUpsert = hasKeywords("do", "update");
 
 /** A statement whose parameters use the API's JSON encoding. */
 export interface LocalStatement {
@@ -177,7 +180,7 @@ export class LocalSqlite {
     const keyword = keywordOf(sql);
     const changes = COUNTS_CHANGES.test(keyword) && after.total > before.total ? Number(after.changes) : 0;
     // An insert can repeat the previous rowid in another table.
-    const hasInserted = changes > 0 && /^(?:INSERT|REPLACE)$/.test(keyword) && !/\bDO\s+UPDATE\b/i.test(sql);
+    const hasInserted = changes > 0 && /^(?:INSERT|REPLACE)$/.test(keyword) && !isUpsert(sql);
     if (hasInserted || (changes > 0 && after.rowid !== before.rowid)) this.#rowid = after.rowid;
     return {
       columns: columns.map(({ name }) => unshiftedName(name)),

@@ -65,13 +65,13 @@ export class MemoryDirectory implements LocalDirectory {
     const firstNames = new Map<number, string>();
     return this.paths.filter((path) => !isLocal(path)).map((path) => {
       const number = this.#numberOf(path);
-      const { mode, uid, data, target, modifiedNs } = this.#tables.inodes.get(number)!;
+      const { mode, uid, gid, data, target, modifiedNs } = this.#tables.inodes.get(number)!;
       if (!firstNames.has(number)) firstNames.set(number, path);
       const time = typeOf({ mode }) === "directory" ? "" : modifiedNs;
       return [
         path,
         mode.toString(8),
-        uid,
+        `${uid}:${gid}`,
         data.length,
         hexDigestOf(data),
         target,

@@ -23,6 +23,12 @@ const COUNT_MAX = 1_000;
 /** A copy must leave this much space for the downloads and the application, relative to its size. */
 const SPARE_SHARE = 0.25;
 
+/** What to do with files that were set aside. */
+export const SET_ASIDE_ADVICE =
+  "The cluster has every acknowledged commit, unless you rolled it back, and these copies may be " +
+  "older than its files. Copying a database back would discard newer commits. Keep only edits that you made by " +
+  "hand, and delete the rest";
+
 /** Keeps the local files that would otherwise be overwritten or deleted, although the cluster lacks them. */
 export class SetAside {
   readonly #copy: WorkingCopy;
@@ -79,8 +85,7 @@ export class SetAside {
       this.#ports.report(
         `Warning: moved local files that differ from the cluster's to ${directory}: ${
           listed(this.#moved.sort())
-        }. ` +
-          "Copy back what you need, and delete the rest",
+        }. ${SET_ASIDE_ADVICE}`,
       );
     }
     if (this.#split.length > 0) {
@@ -88,7 +93,7 @@ export class SetAside {
         `Warning: the disk has no space for a copy of ${
           listed(this.#split.sort())
         }, so ${directory} has only the ` +
-          "parts that the cluster lacks, each named after its offset in bytes",
+          `parts that differ from the cluster's, each named after its offset in bytes. ${SET_ASIDE_ADVICE}`,
       );
     }
     if (this.#directory !== undefined) this.#countedMs = -Infinity;

@@ -5,9 +5,11 @@ import type { Lease } from "../../lease.ts";
 import { type ChangeGuard, StandbyGuard } from "../change_guard.ts";
 import { ChangeTracker } from "../owner/change_tracker.ts";
 import { CommitGuard } from "../unnamed/commit_guard.ts";
+import { SET_ASIDE_ADVICE } from "../differences/set_aside.ts";
 import { DirectoryState } from "./directory_state.ts";
 import { DirectoryError } from "../errors.ts";
 import { decideStart, type ImportOptions, type Start } from "./first_copy.ts";
+import { rollBackHotJournals } from "./hot_journals.ts";
 import { editsError } from "../commands/local_changes.ts";
 import { adoptOptions } from "./option_changes.ts";
 import { leavesDirectory, outsideLinksMessage } from "../path_rules.ts";
@@ -100,9 +102,11 @@ export class ReplicatedDirectory {
     if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
     this.#reportMovedTransactions();
     if (state.setAside.count() > 0) {
-      ports.report("Warning: .walraft/set-aside has files; review and delete them");
+      ports.report(`Warning: .walraft/set-aside has files. ${SET_ASIDE_ADVICE}`);
     }
-    return new CommitGuard(new ChangeTracker(this.#tracked, ports), this.#tracked);
+    const tracker = new ChangeTracker(this.#tracked, ports);
+    await rollBackHotJournals(state, tracker);
+    return new CommitGuard(tracker, this.#tracked);
   }
 
   /** Resolves when the cluster has every change so far. Each commit of a named database must wait for this. */

@@ -72,6 +72,7 @@ Deno.test("a crash's leftovers are set aside and reported, and after a power los
     await a.crash();
     await a.mount();
     match(a.log, /moved local files .*set-aside.*: added, changed\..*set-aside has files/s);
+    strictEqual(a.log.match(/has every acknowledged commit.*may be older/g)?.length, 2);
     deepStrictEqual(a.kept, { added: "new", changed: "new" });
     deepStrictEqual(["changed", "removed"].map((path) => a.disk.text(path)), ["old", "old"]);
 

@@ -6,6 +6,7 @@ export const HEADER_BYTES = 100;
 const MAGIC = "SQLite format 3\0";
 const WRITE_VERSION_OFFSET = 18;
 const READ_VERSION_OFFSET = 19;
+const RESERVED_BYTES_OFFSET = 20;
 const CHANGE_COUNTER_OFFSET = 24;
 const PAGE_COUNT_OFFSET = 28;
 const SCHEMA_COOKIE_OFFSET = 40;
@@ -131,6 +132,26 @@ export function presentWithoutCounters(page: Uint8Array): void {
 /** Returns the number that SQLite increments with each schema change. */
 export function schemaCookieOf(header: Uint8Array): number {
   return new DataView(header.buffer, header.byteOffset).getUint32(SCHEMA_COOKIE_OFFSET);
+}
+
+/** Raises the schema cookie above that of the content which this page replaces, so that connections reread the schema. */
+export function advanceSchemaCookie(page: Uint8Array, before: Uint8Array): void {
+  const cookie = Math.max(schemaCookieOf(page), schemaCookieOf(before) + 1);
+  new DataView(page.buffer, page.byteOffset).setUint32(SCHEMA_COOKIE_OFFSET, cookie);
+}
+
+/** Names a setting that differs between two headers, although it is fixed once a database has been written. */
+export function changedSetting(before: Uint8Array, after: Uint8Array): string | undefined {
+  if (pageSizeOf(before) !== pageSizeOf(after)) return "page size";
+  // SQLite can write page 1 before the first table, but stores the encoding only with that table.
+  if (schemaCookieOf(before) === 0) return undefined;
+  if (before[RESERVED_BYTES_OFFSET] !== after[RESERVED_BYTES_OFFSET]) return "reserved space per page";
+  return encodingOf(before) === encodingOf(after) ? undefined : "text encoding";
+}
+
+/** An unset encoding counts as UTF-8. */
+function encodingOf(header: Uint8Array): number {
+  return Math.max(UTF_8, new DataView(header.buffer, header.byteOffset).getUint32(ENCODING_OFFSET));
 }
 
 /** Returns the number by which a connection with a rollback journal detects other connections' changes. */

@@ -4,8 +4,17 @@ import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { messageOf } from "../../core/base/thrown.ts";
 import { SIDES } from "../../core/mount/mounted_database.ts";
+import { shellWord } from "../../core/base/names/mount_options_text.ts";
 import type { PageTransaction, RemoteDatabase } from "../../core/mount/remote_database.ts";
-import { HEADER_BYTES, pageCountOf, pageSizeOf, settlePageCount } from "../../core/pages/database_header.ts";
+import {
+  advanceSchemaCookie,
+  changedSetting,
+  HEADER_BYTES,
+  isWalHeader,
+  pageCountOf,
+  pageSizeOf,
+  settlePageCount,
+} from "../../core/pages/database_header.ts";
 import { presentToMount } from "../../core/pages/external_mark.ts";
 import { diskFailure } from "./disk_failure.ts";
 import { type Placeholder, statusOf, syncPath } from "./placeholder.ts";
@@ -23,6 +32,8 @@ export class LocalImport {
   readonly #placeholder: Placeholder;
   readonly #original: Stats;
   readonly #path: string;
+  /** Whether `replace` has stored the file. */
+  #isStored = false;
 
   constructor(placeholder: Placeholder, original: Stats) {
     this.#placeholder = placeholder;
@@ -59,15 +70,13 @@ export class LocalImport {
 
   async run(remote: RemoteDatabase, signal: AbortSignal): Promise<void> {
     try {
-      using file = openUnused(this.#path);
-      // The application may have run since `prepare`.
-      if (["wal", "journal"].some((side) => statusOf(`${this.#path}-${side}`)?.size)) throw new Error(IN_USE);
+      using file = this.#openRecovered();
       const transaction = transactionOf(file, signal);
       if (remote.pageCount === 0) {
         Deno.mkdirSync(this.#startedPath, { recursive: true });
         syncPath(dirname(this.#path));
         await remote.commit(transaction);
-      } else if (!await isIdentical(transaction, remote)) {
+      } else if (!this.#isStored && !await isIdentical(transaction, remote)) {
         throw this.#twoCopies();
       }
       requireUnused(file);
@@ -77,6 +86,46 @@ export class LocalImport {
     } catch (cause) {
       throw this.#failure(cause);
     }
+  }
+
+  /** Throws unless `replace` can store the file in this database. */
+  async requireSameSettings(remote: RemoteDatabase): Promise<void> {
+    try {
+      using file = this.#openRecovered();
+      const [before, after] = [await storedHeader(remote), headerOf(file)];
+      const changed = before && changedSetting(before, after);
+      if (changed === undefined) return;
+      const [name, path] = [remote.name, shellWord(this.#path)];
+      const mode = isWalHeader(after) ? "WAL" : "DELETE";
+      const fix = changed === "page size"
+        ? `Convert the file first: sqlite3 ${path} 'PRAGMA journal_mode = DELETE; ` +
+          `PRAGMA page_size = ${remote.pageSize}; VACUUM; PRAGMA journal_mode = ${mode}'`
+        : `Save ${name} with walraft backup, and then run this first: walraft restore ${name} ${path} --replace`;
+      throw new Error(
+        `its ${changed} differs from that of ${name}, and --replace cannot change that. ${fix}`,
+      );
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  /** Overwrites the cluster's database in one transaction. The file keeps its name until `run` is called. */
+  async replace(remote: RemoteDatabase, signal: AbortSignal): Promise<void> {
+    try {
+      using file = this.#openRecovered();
+      await remote.commit(transactionOf(file, signal, await storedHeader(remote)));
+      this.#isStored = true;
+    } catch (cause) {
+      throw this.#failure(cause);
+    }
+  }
+
+  /** The application may have run since `prepare`. */
+  #openRecovered(): Descriptor {
+    const file = openUnused(this.#path);
+    if (["wal", "journal"].every((side) => !statusOf(`${this.#path}-${side}`)?.size)) return file;
+    file.close();
+    throw new Error(IN_USE);
   }
 
   /** An empty directory that exists from the start of the upload until the import is complete. */
@@ -164,9 +213,21 @@ function requireUnused(file: Descriptor): void {
   if (libc.fcntl(file.number, Fcntl.GETLEASE, 0) !== Fcntl.WRLCK) throw new Error(IN_USE);
 }
 
-function transactionOf(file: Descriptor, signal: AbortSignal): PageTransaction {
+function headerOf(file: Descriptor): Uint8Array {
   const header = new Uint8Array(HEADER_BYTES);
   file.readAt(header, 0);
+  return header;
+}
+
+/** Returns undefined if the database was never written. */
+async function storedHeader(remote: RemoteDatabase): Promise<Uint8Array | undefined> {
+  await remote.fetch(1);
+  return remote.cached(1)?.slice(0, HEADER_BYTES);
+}
+
+/** @param replaced the header of the content that the file replaces, if any */
+function transactionOf(file: Descriptor, signal: AbortSignal, replaced?: Uint8Array): PageTransaction {
+  const header = headerOf(file);
   const pageSize = pageSizeOf(header);
   if (pageSize === undefined) throw new Error("it is not a SQLite database; move it away");
   const pageCount = pageCountOf(header, Math.ceil(file.status().size / pageSize));
@@ -183,6 +244,7 @@ function transactionOf(file: Descriptor, signal: AbortSignal): PageTransaction {
         settlePageCount(into, pageCount);
         // The file may be a backup of a mounted database.
         presentToMount(into);
+        if (replaced !== undefined) advanceSchemaCookie(into, replaced);
       }
       requireUnused(file);
     },

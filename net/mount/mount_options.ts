@@ -25,6 +25,8 @@ export interface MountOptions {
   readonly user?: UserOption | undefined;
   readonly tokenFile?: { readonly path: string };
   readonly imports: boolean;
+  /** Whether an import may overwrite a database that has data. */
+  readonly replaces?: boolean;
   readonly allowsOthers: boolean;
   /** How long to try to reach the cluster at startup. */
   readonly timeoutMs: Milliseconds;

@@ -152,7 +152,7 @@ export class MountPlan {
       throw localDatabaseError(placeholder.path, isStored ? file.database : undefined);
     }
     const pendingImport = new LocalImport(placeholder, local);
-    pendingImport.prepare(await this.#hasData(file.database));
+    pendingImport.prepare(!this.#options.replaces && await this.#hasData(file.database));
     return { ...file, placeholder, pendingImport, expectsData: false };
   }
 

@@ -6,6 +6,7 @@ import {
   setAsideLocalChanges,
   uploadLocalChanges,
 } from "../../core/mount/directory/commands/local_changes.ts";
+import { replaceFiles } from "../../core/mount/directory/commands/replacement.ts";
 import type { DirectoryPorts } from "../../core/mount/directory/ports.ts";
 import { ReplicatedDirectory } from "../../core/mount/directory/life_cycle/replicated_directory.ts";
 import { acquireLease, type Lease } from "../../core/mount/lease.ts";
@@ -124,6 +125,20 @@ export class DirectoryMachine {
         mayDelete,
         hasOwnOptions,
         importNamed: this.importNamed,
+      });
+    } finally {
+      await this.lease?.release();
+    }
+  }
+
+  async replace() {
+    const state = new DirectoryState(this.record, this.#newPorts());
+    try {
+      return await replaceFiles(state, await this.#acquire(false), {
+        urls: "URL",
+        hasNamed: false,
+        branch: async (database, name) => void await this.fixture.client.database(database).branch(name),
+        replaceNamed: this.importNamed,
       });
     } finally {
       await this.lease?.release();

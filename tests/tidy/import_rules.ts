@@ -33,7 +33,7 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "core/mount/": "core/pages/database_header.ts type:core/service/",
   "core/mount/sqlite_format/": "",
   "core/mount/directory/":
-    "core/mount/ core/codec/page_digest.ts core/pages/database_header.ts core/codec/crc32.ts core/sql/engine.ts type:core/service/",
+    "core/mount/ core/codec/page_digest.ts core/pages/database_header.ts core/codec/crc32.ts core/sql/engine.ts core/service/undone_name.ts type:core/service/",
   "core/host/": `${SQL} core/executor/ deno.json`,
   "net/common/": "core/codec/ core/archive/ core/sql/text_without_values.ts type:core/sql/",
   "net/common/dqlite/": "net/common/tcp/message_stream.ts",

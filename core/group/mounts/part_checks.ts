@@ -1,9 +1,9 @@
 /** Checks that a mount's pages form a readable file. Like `checkOutsidePages`, it ignores their contents. */
 import type { PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { pageSizeOf, schemaCookieOf } from "../../pages/database_header.ts";
+import { changedSetting, pageSizeOf } from "../../pages/database_header.ts";
 import type { MountCommitPart } from "../../service/mounts.ts";
-import { Header, readUint32, rejected, validPageCount } from "../writes/outside_pages.ts";
+import { rejected, validPageCount } from "../writes/outside_pages.ts";
 
 /** SQLite's own limit. */
 const PAGE_COUNT_MAX = 0xffff_fffe;
@@ -54,17 +54,4 @@ export function checkHeader(part: MountCommitPart, before: Uint8Array | undefine
   if (pageCount > part.pageCount) {
     throw rejected(`the header counts ${pageCount} pages, but the file has only ${part.pageCount}`);
   }
-}
-
-function changedSetting(before: Uint8Array, after: Uint8Array): string | undefined {
-  if (pageSizeOf(before) !== pageSizeOf(after)) return "page size";
-  // SQLite can write page 1 before the first table, but stores the encoding only with that table.
-  if (schemaCookieOf(before) === 0) return undefined;
-  if (before[Header.reservedBytes] !== after[Header.reservedBytes]) return "reserved space per page";
-  return encodingOf(before) === encodingOf(after) ? undefined : "text encoding";
-}
-
-/** An unset encoding counts as UTF-8. */
-function encodingOf(header: Uint8Array): number {
-  return Math.max(1, readUint32(header, Header.encoding));
 }

@@ -1,5 +1,6 @@
 /** Reads a mount's files from one snapshot of their database, whose content is not trusted. */
 import { Buffer } from "node:buffer";
+import { replacementStartOf } from "../../../core/mount/directory/replacement_mark.ts";
 import {
   bytesOfPath,
   CHUNK_BITS,
@@ -101,6 +102,12 @@ async function checkFormat(query: Query, name: string, { output }: ClientContext
   const [[format, isComplete] = []] = await Array.fromAsync(
     query("SELECT format, is_complete FROM directory LIMIT 1"),
   );
+  if (replacementStartOf(format) !== undefined) {
+    output.stderr(
+      `Warning: the replacement of the files in ${name} had not finished, so files may be missing\n`,
+    );
+    return;
+  }
   if (Number(format) !== FILES_FORMAT) {
     throw new Error(
       `${name} stores files in format ${

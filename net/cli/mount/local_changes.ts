@@ -2,7 +2,13 @@
 import { visibleLines } from "../../common/table_format.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { LocalChangeOptions, MountContext } from "../../mount/mount_options.ts";
-import { clientCommand, type ClientContext, type ConnectionOptions } from "../connection/client_command.ts";
+import {
+  clientCommand,
+  type ClientContext,
+  type ConnectionOptions,
+  UPLOAD,
+} from "../connection/client_command.ts";
+import { describeError } from "../terminal/describe_error.ts";
 import { DIRECTORY_OPTIONS, readDirectoryOptions } from "./directory_options.ts";
 
 const ARGS = [{ name: "<directory>", help: "the mount's directory, which must not be mounted" }] as const;
@@ -21,19 +27,41 @@ export const FILES_UPLOAD = clientCommand({
       default: false,
       help: "also delete the files that were deleted locally",
     },
+    {
+      kind: "boolean",
+      name: "replace",
+      default: false,
+      help:
+        "replace all of the mount's files and named databases with the directory's, and keep a copy of them",
+    },
   ],
   examples: [
     "walraft files upload pb_data",
     "walraft files upload pb_data --replicate data.db=shop --files shop-files",
+    "walraft files upload restored --files shop-files --replace",
   ],
   notes:
     `Stop the standby and then the owner first. The upload fails if the cluster has changed the same files.
 
 ${DEFAULTS} Otherwise,
-the given options replace the recorded ones, which is also how an existing mount starts to use --files.`,
-  read: (given) => ({ ...readOptions(given), mayDelete: given.delete }),
+the given options replace the recorded ones, which is also how an existing mount starts to use --files.
+
+Use --replace to restore a backup, also after a crash. It cannot change the options, and it prints the command that
+undoes it. Unlike other options, it is read only from the command line.`,
+  read: (given, reader) => ({
+    ...readOptions(given),
+    mayDelete: given.delete,
+    // An existing WALRAFT_REPLACE, or the same setting in a configuration file, is meant for walraft restore.
+    replaces: given.replace && reader.source("replace") === "flag",
+  }),
   run: (options, context) =>
-    run(options, context, (commands, mount) => commands.upload(options, options.mayDelete, mount)),
+    run(options, context, (commands, mount) =>
+      options.replaces
+        ? commands.replace(options, {
+          urls: options.urls.join(),
+          branch: (database, name) => keepCopy(database, name, context),
+        }, mount)
+        : commands.upload(options, options.mayDelete, mount)),
 });
 
 export const FILES_SET_ASIDE = clientCommand({
@@ -48,6 +76,17 @@ ${DEFAULTS}`,
   read: readOptions,
   run: (options, context) => run(options, context, (commands, mount) => commands.setAside(options, mount)),
 });
+
+async function keepCopy(database: string, name: string, { client, signal }: ClientContext): Promise<void> {
+  try {
+    await client.database(database).branch(name, { signal, timeoutMs: UPLOAD.defaultMs });
+  } catch (cause) {
+    throw new Error(
+      `Nothing was replaced, because ${database} could not be kept as ${name}: ${describeError(cause)}`,
+      { cause },
+    );
+  }
+}
 
 function readOptions(
   given: Parameters<typeof readDirectoryOptions>[0],

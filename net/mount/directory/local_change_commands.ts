@@ -1,5 +1,7 @@
 /** Runs `walraft files upload` and `walraft files set-aside` on a directory that is not mounted. */
+import { dirname } from "node:path";
 import type { NodeError } from "../../../core/base/errors.ts";
+import { shellWord } from "../../../core/base/names/mount_options_text.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { DirectoryState } from "../../../core/mount/directory/life_cycle/directory_state.ts";
 import { DirectoryError } from "../../../core/mount/directory/errors.ts";
@@ -7,14 +9,23 @@ import {
   setAsideLocalChanges,
   uploadLocalChanges,
 } from "../../../core/mount/directory/commands/local_changes.ts";
+import {
+  replaceFiles,
+  type ReplacementSteps,
+  requireReplaceable,
+} from "../../../core/mount/directory/commands/replacement.ts";
+import { requireOwnSideFiles } from "../../../core/mount/directory/commands/side_files.ts";
+import { pathOfText, typeOf } from "../../../core/mount/directory/stored_format.ts";
 import { lastRecordOf } from "../../../core/mount/directory/life_cycle/manifest.ts";
 import { adoptOptions } from "../../../core/mount/directory/life_cycle/option_changes.ts";
+import type { Lease } from "../../../core/mount/lease.ts";
 import { RemoteDatabase } from "../../../core/mount/remote_database.ts";
 import { claimDirectory, type MountDirectory } from "../mount_directory.ts";
 import { waitForLease } from "../mount_lease.ts";
 import { type LocalChangeOptions, type MountContext, type MountOptions, recordOf } from "../mount_options.ts";
-import { MountPlan } from "../mount_plan.ts";
+import { MountPlan, type PlannedFile } from "../mount_plan.ts";
 import { importIfPending } from "../open_replica.ts";
+import { bootTimeMs } from "../system/libc.ts";
 import { LocalDisk } from "./local_disk.ts";
 import { directoryPorts, explained, requireSameUser } from "./mounted_files.ts";
 
@@ -22,6 +33,8 @@ const MOUNTED =
   "it is mounted. The owner replicates any change that you make there; otherwise, stop the mount first";
 /** An import reads each page once. */
 const IMPORT_CACHE_BYTES = 1024 * 1024;
+/** A crashed owner's lease has ended after this long. */
+const LEASE_WAIT_MS = 12_000;
 
 /** Returns a summary of what was done. */
 export function setAside(given: LocalChangeOptions, context: MountContext): Promise<string> {
@@ -35,8 +48,12 @@ export function upload(
 ): Promise<string> {
   return withDirectory("upload", given, context, async (state, directory, options) => {
     // This check must precede the lease, which would mark another application's database.
-    await state.tree.head();
+    const head = await state.tree.head();
     await adoptOptions(state);
+    // Planning an import lets SQLite apply the side files of a database that gets a `--replicate`.
+    const named = state.record.named.map(({ path }) => pathOfText(path));
+    const imported = named.filter((path) => typeOf(state.copy.disk.status(path)) === "file");
+    if (head?.isComplete && imported.length > 0) await requireOwnSideFiles(state, "upload", imported);
     const plan = new MountPlan(directory, options, context);
     await plan.refresh();
     const onWait = ({ code, message }: NodeError): void => {
@@ -49,13 +66,7 @@ export function upload(
     const lease = await waitForLease(plan, { files, onWait }, options, context);
     if (lease === undefined) throw new DirectoryError("it was interrupted; run the command again");
     const importNamed = async (): Promise<void> => {
-      for (const file of plan.files) {
-        await importIfPending(
-          file,
-          await RemoteDatabase.open(lease, file.database, IMPORT_CACHE_BYTES),
-          context,
-        );
-      }
+      for (const file of plan.files) await importIfPending(file, await openNamed(lease, file), context);
     };
     try {
       plan.createPlaceholders();
@@ -68,6 +79,80 @@ export function upload(
       await lease.release();
     }
   });
+}
+
+/** Returns a summary, with the command that undoes the replacement. */
+export function replace(
+  given: LocalChangeOptions,
+  steps: Pick<ReplacementSteps, "urls" | "branch">,
+  context: MountContext,
+): Promise<string> {
+  return withDirectory("upload", given, context, async (state, directory, options) => {
+    await requireReplaceable(state);
+    const plan = new MountPlan(directory, { ...options, replaces: true }, context);
+    await plan.refresh();
+    const lease = await waitForStop(state, plan, options, context);
+    try {
+      const named: [PlannedFile, RemoteDatabase][] = [];
+      for (const file of plan.files) named.push([file, await openNamed(lease, file)]);
+      for (const [file, remote] of named) await requireReplacement(file, remote);
+      plan.createPlaceholders();
+      const summary = await replaceFiles(state, lease, {
+        ...steps,
+        hasNamed: plan.files.some(({ pendingImport }) => pendingImport !== undefined),
+        async replaceNamed(): Promise<void> {
+          for (const [{ pendingImport }, remote] of named) {
+            await pendingImport?.replace(remote, context.signal);
+          }
+        },
+      });
+      for (const [file, remote] of named) await importIfPending(file, remote, context);
+      return summary;
+    } finally {
+      await lease.release();
+    }
+  });
+}
+
+/** Acquires the lease once a crashed owner's has ended. The leader checks the options against the mount's record. */
+async function waitForStop(
+  { record }: DirectoryState,
+  plan: MountPlan,
+  options: MountOptions,
+  context: MountContext,
+): Promise<Lease> {
+  let untilMs: number | undefined;
+  const onWait = ({ code, message }: NodeError): void => {
+    if (code !== "database_mounted") return;
+    if (untilMs === undefined) context.report(`Waiting for the lease to end: ${message}`);
+    if (bootTimeMs() < (untilMs ??= bootTimeMs() + LEASE_WAIT_MS)) return;
+    throw new DirectoryError(`${message}. Stop the standbys and then the owner first`);
+  };
+  const files = () => ({ directory: record, isNew: false });
+  const lease = await waitForLease(plan, { files, onWait }, options, context);
+  if (lease === undefined) throw new DirectoryError("it was interrupted; run the command again");
+  return lease;
+}
+
+/** A named database that kept its rows could refer to files that the replacement deletes. */
+async function requireReplacement(
+  { name, pendingImport, placeholder }: PlannedFile,
+  remote: RemoteDatabase,
+): Promise<void> {
+  if (pendingImport !== undefined) return await pendingImport.requireSameSettings(remote);
+  if (remote.pageCount === 0) return;
+  const { path } = placeholder;
+  const create = name.includes("/") ? `mkdir -p ${shellWord(dirname(path))} && ` : "";
+  throw new DirectoryError(
+    `it has no file ${name} to replace the database ${remote.name}. Put the backup's file there, in place of any ` +
+      `placeholder. To keep the current content, run: ${create}walraft backup ${remote.name} ${
+        shellWord(path)
+      }`,
+  );
+}
+
+function openNamed(lease: Lease, { database }: PlannedFile): Promise<RemoteDatabase> {
+  return RemoteDatabase.open(lease, database, IMPORT_CACHE_BYTES);
 }
 
 function withDirectory(

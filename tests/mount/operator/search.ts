@@ -191,7 +191,7 @@ class Search {
     if (!mayDelete && /pass --delete/.test(error.message)) {
       return this.#uploadWithAdvice(site, record, true, hasSetAside);
     }
-    const [, options] = /walraft files set-aside (.*?)(, copy back|$)/.exec(error.message) ?? [];
+    const [, options] = /walraft files set-aside (.*)$/.exec(error.message) ?? [];
     if (options === undefined || hasSetAside) throw error;
     await this.#setAside(site, { ...record, excludes: options.includes("--exclude") ? ["/dir"] : [] });
     await this.#uploadWithAdvice(site, record, false, true);

@@ -27,7 +27,8 @@ export function editsError({ copy, ports }: DirectoryState, comparison: Comparis
   if (conflicts.length > 0) {
     const reason = comparison.wasRestored ? "was restored" : `has also changed ${listed(conflicts)}`;
     return new DirectoryError(
-      `${problem}, and the cluster ${reason}. To use the cluster's files and keep a copy of yours, ` +
+      `${problem}, and the cluster ${reason}. If the directory is a backup that must replace all of the ` +
+        "cluster's files, upload it with --replace. To use the cluster's files and keep a copy of yours, " +
         `run: ${ports.commandTo("set-aside")}`,
     );
   }

@@ -22,12 +22,14 @@ const PATHS_PER_PART = 1_000;
 /**
  * Replaces any incomplete copy with the local files.
  * @param importNamed loads the named databases, whose rows may refer to the files
+ * @param onChecked runs after the local checks, and before the first change
  */
 export async function uploadFirstCopy(
   state: DirectoryState,
   remote: RemoteDatabase,
   importNamed: () => Promise<void>,
   onShipped: () => void,
+  onChecked?: (files: readonly LocalEntry[]) => Promise<void>,
 ): Promise<TrackedTree> {
   const { copy, turns, ports } = state;
   copy.reset();
@@ -36,6 +38,7 @@ export async function uploadFirstCopy(
   // A link that leaves only through another link, which may be excluded, gets the warning of every start.
   const links = outsideLinks(state, files).filter((path) => leavesDirectory(copy.disk, path, false));
   if (links.length > 0) throw new DirectoryError(outsideLinksMessage(links));
+  await onChecked?.(files);
   const listing = remote.pageCount === 0 ? undefined : await state.tree.listAll();
   const leftovers = [...listing?.rows.keys() ?? []];
   if (listing !== undefined) restoreEntries(state, listing, leftovers);
@@ -63,7 +66,7 @@ export function requireUploadable({ copy }: DirectoryState, changes: LocalChange
   if (changes.size <= LIMITS.mountChangedPathsMax) return;
   throw new DirectoryError(
     `${changes.size} paths have changed, and one upload takes at most ${LIMITS.mountChangedPathsMax}; ` +
-      "set the changes aside, and repeat them while the directory is mounted",
+      "make the changes while the directory is mounted, or pass --replace to replace all of the cluster's files",
   );
 }
 

@@ -7,6 +7,7 @@ import { SIDE_SUFFIX } from "../exclusions.ts";
 import { partsOf } from "../unnamed/sqlite_files.ts";
 import { type Attributes, parentOf, type Path, pathOfText, TOP, typeOf } from "../stored_format.ts";
 import type { Head, Listing } from "../standby/stored_tree.ts";
+import { requireOwnSideFiles } from "./side_files.ts";
 import { requireUploadable } from "./upload.ts";
 import type { LocalChanges, WorkingCopy } from "../working_copy.ts";
 
@@ -44,6 +45,7 @@ export async function planUpload(state: DirectoryState, head: Head, mayDelete: b
   if (conflicts.length > 0) {
     throw useSetAside(state, head, `the cluster has also changed ${listed(conflicts)}`);
   }
+  await requireOwnSideFiles(state, "upload");
   // An import has removed its database's side files.
   const deleted = [...changes.keys()].filter((path) =>
     copy.disk.status(path) === undefined && !(excluded.has(path) && SIDE_SUFFIX.test(path))
@@ -117,8 +119,9 @@ export function conflictsOf(copy: WorkingCopy, { rows }: Listing, changes: Local
 
 function useSetAside(state: DirectoryState, head: Head, reason: string): DirectoryError {
   return new DirectoryError(
-    `${reason}, so an upload could overwrite newer files. Run ${setAsideCommand(state, head)}, ` +
-      "copy back what you need, and upload again",
+    `${reason}, so an upload could overwrite newer files. To restore a backup from this directory, pass --replace. ` +
+      "To keep only your edits, set the local files aside, repeat the edits, and upload again. " +
+      `To set them aside, run: ${setAsideCommand(state, head)}`,
   );
 }
 

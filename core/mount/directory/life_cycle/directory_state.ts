@@ -113,7 +113,7 @@ export class DirectoryState {
 }
 
 /** Ignores the databases' names, which differ in a branch or a restored copy. */
-function selectsSameFiles(a: MountRecord, b: MountRecord): boolean {
+export function selectsSameFiles(a: MountRecord, b: MountRecord): boolean {
   const selectionOf = ({ excludes, named }: MountRecord): string =>
     JSON.stringify([[...new Set(excludes)].sort(), named.map(({ path }) => path).sort()]);
   return selectionOf(a) === selectionOf(b);

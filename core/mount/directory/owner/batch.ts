@@ -7,7 +7,7 @@ import { type Entry, type Shipment, stampOf } from "../entry.ts";
 import { ChangedUnderneath } from "../errors.ts";
 import type { Statement } from "./page_sql.ts";
 import type { LocalFile, LocalStatus } from "../ports.ts";
-import { bytesOfPath, CHUNK_BITS, CHUNK_BYTES, type Path } from "../stored_format.ts";
+import { bytesOfPath, CHUNK_BITS, CHUNK_BYTES, FILES_FORMAT, type Path } from "../stored_format.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
 /** A standby that is further behind compares every file instead. */
@@ -45,7 +45,9 @@ export class Batch {
     }
     for (const inode of backlog.droppedInodes) statements.push([PUT_GARBAGE, inode]);
     for (const [entry, change] of backlog.files) this.#add(entry, change);
-    if (backlog.completes) statements.push(["UPDATE directory SET is_complete = 1"]);
+    if (backlog.completes) {
+      statements.push(["UPDATE directory SET is_complete = 1, format = ?", FILES_FORMAT]);
+    }
     const paths = encodeChanges(this.#paths, this.#chunkChanges);
     statements.push(["INSERT INTO changes VALUES (?, ?, ?)", version, lastInode, paths]);
     if (version % TRIM_EVERY === 0) {

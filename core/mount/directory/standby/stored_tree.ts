@@ -5,6 +5,7 @@ import type { MountRecord } from "../../../service/mounts.ts";
 import type { Run, StoredChange } from "./chunk_changes.ts";
 import { DirectoryError } from "../errors.ts";
 import type { ClusterQueries } from "../ports.ts";
+import { replacementStartOf, UnfinishedReplacement } from "../replacement_mark.ts";
 import {
   CHUNK_BITS,
   CHUNK_BYTES,
@@ -95,7 +96,7 @@ export class StoredTree {
   /** Returns undefined if the database is missing or was never written. It leaves the position as it is. */
   async head(): Promise<Head | undefined> {
     if (!await this.#queries.pageCountOf(this.database)) return undefined;
-    await this.#requireFormat();
+    const replacedMs = await this.#requireFormat();
     const { version, writer } = this.#reader.position;
     const [row] = await this.#query<{ head: string }>(
       `SELECT ${HEAD} AS head ${HEAD_SOURCE}`,
@@ -103,7 +104,9 @@ export class StoredTree {
       writer,
       version,
     );
-    return this.#headOf(row);
+    const head = this.#headOf(row);
+    if (replacedMs === undefined) return head;
+    throw new UnfinishedReplacement({ ...head.record, database: this.database }, replacedMs);
   }
 
   listAll(): Promise<Listing> {
@@ -190,7 +193,8 @@ export class StoredTree {
     );
   }
 
-  async #requireFormat(): Promise<void> {
+  /** Returns the start time of an unfinished replacement, if any. */
+  async #requireFormat(): Promise<number | undefined> {
     const columns = await this.#query<{ name: string }>("SELECT name FROM pragma_table_info('directory')");
     if (!["format", "is_complete"].every((wanted) => columns.some(({ name }) => name === wanted))) {
       throw new DirectoryError(
@@ -198,7 +202,8 @@ export class StoredTree {
       );
     }
     const [row] = await this.#query<{ format: number }>("SELECT format FROM directory");
-    if (row?.format === FILES_FORMAT) return;
+    const replacedMs = replacementStartOf(row?.format);
+    if (row?.format === FILES_FORMAT || replacedMs !== undefined) return replacedMs;
     throw new DirectoryError(
       `${this.database} stores files in format ${row?.format}, but this release reads ${FILES_FORMAT}; upgrade walraft`,
     );

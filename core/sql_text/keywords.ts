@@ -7,12 +7,15 @@ export function hasKeywords(...keywords: readonly [string, ...string[]]): (sql: 
   return (sql) => {
     if (!mention.test(sql)) return false;
     const latest: string[] = [];
-    return tokensOf(sql).some(({ text }) => {
+    // The client also runs this on Node.js 20, which has no iterator helpers.
+    for (const { text } of tokensOf(sql)) {
       if (latest.push(text) > keywords.length) latest.shift();
-      return keywords.every((keyword, at) =>
+      const isMatch = keywords.every((keyword, at) =>
         latest[at]?.length === keyword.length && foldCase(latest[at]) === keyword
       );
-    });
+      if (isMatch) return true;
+    }
+    return false;
   };
 }
 

@@ -137,7 +137,7 @@ export class DirectoryMachine {
       return await replaceFiles(state, await this.#acquire(false), {
         urls: "URL",
         hasNamed: false,
-        branch: async (database, name) => void await this.fixture.client.database(database).branch(name),
+        branch: (database, name) => this.fixture.client.database(database).branch(name),
         replaceNamed: this.importNamed,
       });
     } finally {

@@ -8,7 +8,6 @@ import {
   type ConnectionOptions,
   UPLOAD,
 } from "../connection/client_command.ts";
-import { describeError } from "../terminal/describe_error.ts";
 import { DIRECTORY_OPTIONS, readDirectoryOptions } from "./directory_options.ts";
 
 const ARGS = [{ name: "<directory>", help: "the mount's directory, which must not be mounted" }] as const;
@@ -59,7 +58,11 @@ undoes it. Unlike other options, it is read only from the command line.`,
       options.replaces
         ? commands.replace(options, {
           urls: options.urls.join(),
-          branch: (database, name) => keepCopy(database, name, context),
+          branch: (database, name) =>
+            context.client.database(database).branch(name, {
+              signal: context.signal,
+              timeoutMs: UPLOAD.defaultMs,
+            }),
         }, mount)
         : commands.upload(options, options.mayDelete, mount)),
 });
@@ -76,17 +79,6 @@ ${DEFAULTS}`,
   read: readOptions,
   run: (options, context) => run(options, context, (commands, mount) => commands.setAside(options, mount)),
 });
-
-async function keepCopy(database: string, name: string, { client, signal }: ClientContext): Promise<void> {
-  try {
-    await client.database(database).branch(name, { signal, timeoutMs: UPLOAD.defaultMs });
-  } catch (cause) {
-    throw new Error(
-      `Nothing was replaced, because ${database} could not be kept as ${name}: ${describeError(cause)}`,
-      { cause },
-    );
-  }
-}
 
 function readOptions(
   given: Parameters<typeof readDirectoryOptions>[0],

@@ -1,5 +1,6 @@
 /** `walraft files upload --replace` makes a directory the whole content of a stopped mount. */
 import { mountOptionsText } from "../../../base/names/mount_options_text.ts";
+import { messageOf } from "../../../base/thrown.ts";
 import type { Lease } from "../../lease.ts";
 import type { RemoteDatabase } from "../../remote_database.ts";
 import { DirectoryError } from "../errors.ts";
@@ -19,7 +20,7 @@ export interface ReplacementSteps {
   readonly urls: string;
   /** Whether the directory has a file for any named database. */
   readonly hasNamed: boolean;
-  branch(database: string, name: string): Promise<void>;
+  branch(database: string, name: string): Promise<unknown>;
   /** Gives each named database the content of its local file. That file must stay, so that a repetition finds it. */
   replaceNamed(): Promise<void>;
 }
@@ -56,14 +57,14 @@ export async function replaceFiles(
   // A repetition must not keep the mixture in place of the former state.
   const interruptedMs = await requireReplaceable(state);
   await requireOwnSideFiles(state, "replacement");
-  const startedMs = interruptedMs ?? await unusedTime(state);
+  const startedMs = interruptedMs ?? await unusedTime(state).catch(cannotKeep);
   const copies = keptCopies(record, startedMs);
   const undo = `${undoCommand(record, startedMs)} --url ${steps.urls}`;
 
   await uploadFirstCopy(state, remote, steps.replaceNamed, () => {}, async (files) => {
     await requireContent(state, files, steps.hasNamed);
     if (interruptedMs === undefined) {
-      for (const [database, kept] of copies) await steps.branch(database, kept);
+      for (const [database, kept] of copies) await steps.branch(database, kept).catch(cannotKeep);
     }
     ports.report(
       "Replacing the files. If this fails or is interrupted, no mount starts until you repeat the command, " +
@@ -84,6 +85,17 @@ async function unusedTime({ record, ports: { clock, queries } }: DirectoryState)
     const counts = await Promise.all(keptCopies(record, timeMs).map(([, kept]) => queries.pageCountOf(kept)));
     if (counts.every((count) => count === undefined)) return timeMs;
   }
+}
+
+function cannotKeep(cause: unknown): never {
+  const isForbidden = cause instanceof Error && "code" in cause && cause.code === "forbidden";
+  const fix = isForbidden ? "use an admin token" : "fix that, and run the command again";
+  throw new DirectoryError(
+    `nothing was replaced, because the previous state could not be kept for an undo. ${
+      messageOf(cause)
+    }; ${fix}`,
+    { cause },
+  );
 }
 
 /** Opens each file now, so that a missing permission does not stop the replacement halfway. */

@@ -17,6 +17,7 @@ async function unpack({ unmounted, disk }: DirectoryMachine) {
   await unmounted.put("same", "old");
   for (const path of ["changed", "dir", "new/file"]) await unmounted.put(path, "new");
   await unmounted.link("changed", "link");
+  await unmounted.symlink("outside", "/etc");
   return disk.describe();
 }
 
@@ -90,9 +91,9 @@ Deno.test("a replacement that cannot work fails before its first change", () =>
     await rejects(b.replace(), /files has no files to replace/);
     const former = await store(a);
     await rejects(b.replace(), /it has no files, so --replace would only delete/);
-    await b.unmounted.symlink("out", "/etc");
-    await rejects(b.replace(), /symbolic links lead out/);
-    await b.unmounted.remove("out");
+    await b.unmounted.put("x".repeat(5_000), "");
+    await rejects(b.replace(), { reason: "path too long" });
+    await b.unmounted.remove("x".repeat(5_000));
     await b.unmounted.put("file", "new");
     const { open } = b.disk;
     b.disk.open = () => {

@@ -22,14 +22,14 @@ const PATHS_PER_PART = 1_000;
 /**
  * Replaces any incomplete copy with the local files.
  * @param importNamed loads the named databases, whose rows may refer to the files
- * @param onChecked runs after the local checks, and before the first change
+ * @param beginReplacement if the copy replaces a complete one, this runs between the checks and the first change
  */
 export async function uploadFirstCopy(
   state: DirectoryState,
   remote: RemoteDatabase,
   importNamed: () => Promise<void>,
   onShipped: () => void,
-  onChecked?: (files: readonly LocalEntry[]) => Promise<void>,
+  beginReplacement?: (files: readonly LocalEntry[]) => Promise<void>,
 ): Promise<TrackedTree> {
   const { copy, turns, ports } = state;
   copy.reset();
@@ -37,8 +37,12 @@ export async function uploadFirstCopy(
   requireWithinLimits(files, 0);
   // A link that leaves only through another link, which may be excluded, gets the warning of every start.
   const links = outsideLinks(state, files).filter((path) => leavesDirectory(copy.disk, path, false));
-  if (links.length > 0) throw new DirectoryError(outsideLinksMessage(links));
-  await onChecked?.(files);
+  if (links.length > 0) {
+    // A running mount accepts such links, so its backup may have them.
+    if (beginReplacement === undefined) throw new DirectoryError(outsideLinksMessage(links));
+    ports.report(`Warning: ${outsideLinksMessage(links)}`);
+  }
+  await beginReplacement?.(files);
   const listing = remote.pageCount === 0 ? undefined : await state.tree.listAll();
   const leftovers = [...listing?.rows.keys() ?? []];
   if (listing !== undefined) restoreEntries(state, listing, leftovers);

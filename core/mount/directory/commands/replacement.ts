@@ -60,18 +60,24 @@ export async function replaceFiles(
   const startedMs = interruptedMs ?? await unusedTime(state).catch(cannotKeep);
   const copies = keptCopies(record, startedMs);
   const undo = `${undoCommand(record, startedMs)} --url ${steps.urls}`;
+  const advice = `no mount starts until you repeat this command, or undo it with: ${undo}`;
 
-  await uploadFirstCopy(state, remote, steps.replaceNamed, () => {}, async (files) => {
+  let hasBegun = false;
+  const begin = async (files: readonly LocalEntry[]): Promise<void> => {
     await requireContent(state, files, steps.hasNamed);
     if (interruptedMs === undefined) {
       for (const [database, kept] of copies) await steps.branch(database, kept).catch(cannotKeep);
     }
-    ports.report(
-      "Replacing the files. If this fails or is interrupted, no mount starts until you repeat the command, " +
-        `or undo it with: ${undo}`,
-    );
+    ports.report(`Replacing the files. If this is interrupted, ${advice}`);
     if (interruptedMs === undefined) await markUnfinished(state, remote, startedMs);
-  });
+    hasBegun = true;
+  };
+  try {
+    await uploadFirstCopy(state, remote, steps.replaceNamed, () => {}, begin);
+  } catch (error) {
+    if (hasBegun) ports.report(`The replacement failed halfway, so ${advice}`);
+    throw error;
+  }
   await manifest.close(true);
   return [
     `Replaced the content of ${copies.map(([database]) => database).join(", ")}. The previous state is kept.`,

@@ -66,6 +66,7 @@ for (const ending of ["repeated", "undone"]) {
       b.beforeQuery = (sql) => sql.includes("FROM garbage") && interrupt();
       await rejects(b.replace(), /interrupted/);
       const printed = /walraft rollback files --to \S+/.exec(b.log)![0];
+      match(b.log, /failed halfway/);
       await rejects(a.own(), /no complete copy/);
       await a.sleep(2_000);
       [b.beforeQuery, b.importNamed] = [() => {}, interrupt];

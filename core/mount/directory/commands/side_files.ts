@@ -133,7 +133,7 @@ function foreignSideFile(
   const [name, database] = [textOfPath(side), textOfPath(databaseOf(side))];
   const fullPath = shellWord(`${textOfPath(copy.disk.path)}/${database}`);
   return new DirectoryError(
-    `${database} has changed, but ${name} is still that of the former database, and SQLite would corrupt the new ` +
+    `${database} has changed, but ${name} still belongs to the former database, and SQLite would corrupt the new ` +
       `one with it. Delete ${name}, and run the command again${kind === "upload" ? " with --delete" : ""}. ` +
       `If the two files do belong together, merge them instead: sqlite3 ${fullPath} 'PRAGMA wal_checkpoint'`,
   );

@@ -47,7 +47,7 @@ Deno.test("an upload rejects a database that the former one's WAL would cut shor
     await store(a, LATER);
     const grown = snapshotsAfter(["CREATE TABLE u (x); PRAGMA wal_checkpoint"], CHECKPOINTED)[0]!;
     await a.unmounted.put("app.db", grown["app.db"]!);
-    await rejects(a.upload(), /app.db-wal is still/);
+    await rejects(a.upload(), /app.db-wal still belongs/);
   }));
 
 const HARMLESS: Record<string, [stored: Snapshot, edits: Snapshot]> = {
@@ -86,7 +86,7 @@ Deno.test("a replacement recognizes the former WAL without a manifest, and after
   withMachines(async (a, b) => {
     await store(a, UPDATED);
     await putSnapshot(b.unmounted, { ...LATER, "app.db": RESTORED });
-    await rejects(b.replace(), /app.db-wal is still/);
+    await rejects(b.replace(), /app.db-wal still belongs/);
     await putSnapshot(b.unmounted, LATER);
     match(await b.replace(), /Replaced/);
   }));

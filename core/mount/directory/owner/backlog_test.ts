@@ -24,7 +24,7 @@ const ATTRIBUTES: Record<string, Change> = {
 /** Each one changes the disk before it first waits. */
 const CHANGES: Record<string, Change> = {
   ...ATTRIBUTES,
-  write: (files, path) => files.write(path, 2 * CHUNK_BYTES, BYTE),
+  write: (files, path) => files.write(path, 0, BYTE),
   cut: cutTo(CHUNK_BYTES + 5),
   "short cut": cutTo(5),
   emptied: cutTo(0),
@@ -92,3 +92,13 @@ for (const way of ["through the mount", "while unmounted"]) {
       deepStrictEqual(b.disk.describe().filter(isCompared), changed.filter(isCompared));
     }));
 }
+
+Deno.test("a machine without a manifest notices a file that differs in only one attribute", () =>
+  withMachines(async (a, b) => {
+    for (const [name, change] of Object.entries(ATTRIBUTES)) {
+      for (const { unmounted } of [a, b]) await unmounted.put(name, name);
+      await change(b.unmounted, name);
+    }
+    await a.upload();
+    await rejects(b.mount(), /\(added: group, mode, owner\)/);
+  }));

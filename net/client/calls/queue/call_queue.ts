@@ -101,7 +101,7 @@ export class CallQueue {
   #review: { readonly dueMs: number; readonly stop: () => void } | undefined;
   /** The number of calls that have ended since a point in time. */
   #ended = { count: 0, sinceMs: 0 };
-  /** For how long the latest reviews have found that no call has ended. */
+  /** For how long the latest reviews have found that no call has ended, although no probe was late. */
   #stalledMs = 0;
   readonly #timers: Timers;
   readonly #queues: CallQueues;
@@ -249,7 +249,8 @@ export class CallQueue {
   #reviewLimit(): void {
     const nowMs = this.#timers.nowMs();
     const msPerCall = (nowMs - this.#ended.sinceMs) / this.#ended.count;
-    this.#stalledMs = this.#ended.count === 0 ? this.#stalledMs + nowMs - this.#ended.sinceMs : 0;
+    const isStalled = this.#ended.count === 0 && !this.#queues.unresponsiveUrls.has(this.lastUrl);
+    this.#stalledMs = isStalled ? this.#stalledMs + nowMs - this.#ended.sinceMs : 0;
     let [callsAhead, timeUsed, deadlineMs] = [this.#running, 0, Infinity];
     for (const place of [...this.#backlog].flatMap((lane) => lane.waiting)) {
       timeUsed = Math.max(timeUsed, ++callsAhead * msPerCall / Math.min(place.deadlineMs - nowMs, 2 ** 31));

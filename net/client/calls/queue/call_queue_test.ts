@@ -156,8 +156,33 @@ Deno.test("the limit grows for a node that responds to its probe, but not for a 
   await s.pass(12_000);
   equal(s.node.openMax, CONNECTIONS);
   s.node.responds = /livez/;
-  await s.pass(8_000);
+  await s.pass(2_000);
+  equal(s.node.openMax, CONNECTIONS, "a node that has just resumed gets time to finish its calls");
+  await s.pass(6_000);
   equal(s.node.openMax, 1_500);
+});
+
+Deno.test("the limit does not grow for a paused node, even if calls end by timing out", async () => {
+  const s = openBlocked(/never/);
+  const db = s.connect("main");
+  await s.start(CONNECTIONS, (n) => db.query("SELECT 1", [], { timeoutMs: 2_000 + 10 * n }));
+  await s.pass(1_500);
+  await s.start(1_500, () => db.query("SELECT 1", [], { timeoutMs: 10_000 }));
+  await s.pass(3_000);
+  equal(s.node.openMax, CONNECTIONS);
+});
+
+Deno.test("a call that loses its socket starts before the calls that have not started", () => {
+  const queue = new CallQueues().of("a", new ManualRuntime());
+  const enter = () => queue.enter(Infinity, false, undefined);
+  const returned = enter();
+  queue.onSocket(returned);
+  const [first] = numbers(CONNECTIONS).map(enter);
+  const later = enter();
+  queue.leaveSocket(returned, false);
+  equal(returned.state, "waiting");
+  queue.end(first!);
+  deepStrictEqual([returned.state, later.state], ["connection", "waiting"]);
 });
 
 Deno.test("abandoned connection attempts count against the file descriptors, and do not block another node", async () => {

@@ -18,7 +18,7 @@ export const PROGRAMS: readonly string[] = [
     "litestream",
   ],
   ...["mariadbd", "minio", "mvn", "mysql", "mysqld", "nginx", "node-newest", "php", "promtool", "python3"],
-  ...["python3.13", "sqlite3", "strace", "weed"],
+  ...["python3.13", "shellcheck", "sqlite3", "strace", "weed"],
 ];
 /** Protocols have these names too, so their packages' names are searched instead. */
 const MENTIONS: Readonly<Record<string, string>> = { dqlite: "go-dqlite", mysql: "mariadb-client" };

@@ -75,6 +75,17 @@ Deno.test("ClaimedWriter ends a mount that is not renewed and rejects its late c
   equal(bench.proposed.length, 0);
 });
 
+Deno.test("ClaimedWriter keeps the write lock past its expiry while its commit waits for a majority", async () => {
+  const { bench, writer } = await mounted();
+  const { committed } = await writer.commit(writer.index, PAGES, 2 * HOLD_MS);
+  bench.writer.expire(bench.nowMs = HOLD_MS);
+  await rejects(bench.write("early"), { code: "database_mounted" });
+  bench.commit();
+  await committed;
+  bench.writer.expire(bench.nowMs);
+  equal(writer.isOpen, false);
+});
+
 Deno.test("ClaimedWriter ends the mount after a commit with an unknown outcome", async () => {
   const { bench, writer } = await mounted();
   const { committed } = await writer.commit(writer.index, PAGES, 1_000);

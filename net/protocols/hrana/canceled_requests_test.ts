@@ -1,4 +1,4 @@
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { setImmediate } from "node:timers/promises";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
@@ -101,3 +101,21 @@ for (const [form, send] of Object.entries(FORMS)) {
       }
     }));
 }
+
+Deno.test("a transaction that its client closed during its first request returns no baton, and changes nothing", () =>
+  ClientCluster.with(1, "CREATE TABLE t AS SELECT 1 AS a", async (fixture) => {
+    const { cluster, db, runtime } = fixture;
+    const service = fixture.serve(cluster.member(1));
+    const { signal } = new AbortController();
+    const send = async (requests: readonly object[]) => {
+      const request = PipelineRequest.parse({ transaction_key: "key", requests });
+      return await service.handle({ database: "main", kind: "pipeline", request }, signal);
+    };
+    const holder = await cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 5_000 });
+    const abandoned = rejects(send(EXECUTES.slice(0, 2)), { code: "bad_request", message: /it was closed/ });
+    await runtime.sleep(100, signal);
+    await send([{ type: "close" }]);
+    await holder.rollback();
+    await abandoned;
+    deepStrictEqual((await db.execute("UPDATE t SET a = 1", [], { timeoutMs: 1_000 })).changes, 1);
+  }));

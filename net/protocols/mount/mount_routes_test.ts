@@ -10,6 +10,7 @@ Deno.test("MountRoutes: only a valid call for this cluster reaches the node", as
     clusterId: "ours",
     runsHere: () => true,
     renewMount: (...given: unknown[]) => calls.push(given),
+    accessMount: () => null,
   };
   const { app } = appFixture({ extensions: [new MountRoutes({ nodeFor: () => node as never })] });
   const statusOf = async (method: string, fields: object, headers = {}) => {
@@ -25,6 +26,17 @@ Deno.test("MountRoutes: only a valid call for this cluster reaches the node", as
     strictEqual(await statusOf("renew", fields), 400);
   }
   strictEqual(await statusOf("acquire", { key: "k", holder: "h", databases: [{ name: "a" }] }), 400);
+  const statusWith = (change: object) =>
+    statusOf("access", { database: "a", access: { path: "/a.db", mode: 0o777, uid: 1, gid: 1, ...change } });
+  strictEqual(await statusWith({}), 200);
+  // A successor would apply a set-user-ID bit.
+  for (
+    const change of [{ mode: 0o4755 }, { mode: -1 }, { uid: "root" }, { path: ["a"] }, {
+      path: "a".repeat(5_000),
+    }]
+  ) {
+    strictEqual(await statusWith(change), 400);
+  }
   strictEqual(await statusOf("renew", {}, { [CLUSTER_HEADER]: "ours" }), 200);
   deepStrictEqual(calls, [["o", 5, undefined]]);
 });

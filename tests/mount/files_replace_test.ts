@@ -21,22 +21,22 @@ Deno.test("files upload --replace restores a named database with the files, and 
     strictEqual(await mount.ended, 0, mount.log);
     return mount;
   };
-  const show = "echo found $(ls) $(sqlite3 app.db .tables)";
+  const show = "echo found $(ls) $(sqlite3 app.db .tables 'PRAGMA schema_version')";
   const owner = await run(CREATE("former"));
   strictEqual(await owner.stored("SELECT n FROM former"), "1");
 
   await script(directory, "mkdir backup; echo other > backup/other");
   await rejects(replace(), /has no file app.db to replace the database shop/);
-  // After the conversion, both databases have the schema cookie 1.
-  const pageSize = "sqlite3 app.db 'PRAGMA page_size = 512; VACUUM; PRAGMA schema_version = 0'";
+  const pageSize = "sqlite3 app.db 'PRAGMA page_size = 512; VACUUM'";
   await script(`${directory}/backup`, `rm other; ${CREATE("restored")}; ${pageSize}`);
   const [, convert] = /page size differs from that of shop.*first: (.*)/.exec(await replace().catch(String))!;
-  await script(directory, convert!);
+  // The server caches a schema by its cookie, so the former one's must not return.
+  await script(directory, `${convert}; sqlite3 backup/app.db 'PRAGMA schema_version = 1'`);
   const [, undo] = /To undo: +walraft (.*)/.exec(await replace())!;
   strictEqual(await owner.stored("SELECT n FROM restored"), "1");
-  match((await run(show)).log, /^found app.db restored restored$/m);
+  match((await run(show)).log, /^found app.db restored restored 2$/m);
 
   const { code, err } = await runCommand(...undo!.split(" "));
   strictEqual(code, 0, err);
-  match((await run(show)).log, /^found app.db former former$/m);
+  match((await run(show)).log, /^found app.db former former 1$/m);
 });

@@ -123,3 +123,22 @@ Deno.test("LocalDisk does not block on a FIFO, and leaks no descriptor", { ignor
   for (const name of ["a/b/c", "a/b/missing/d"]) disk.status(name);
   strictEqual(lowestFree(), before);
 });
+
+Deno.test(
+  "LocalDisk changes a file's owner or its group alone",
+  { ignore: ignore || Deno.uid() !== 0 },
+  async () => {
+    using files = await fixture();
+    const { disk } = files;
+    files.put("file", "text");
+    disk.makeDirectory("directory");
+    disk.makeSymlink("link", "file");
+    for (const path of ["file", "directory", "link"]) {
+      for (const owner of [{ uid: 0, gid: 8 }, { uid: 7, gid: 8 }]) {
+        disk.setAttributes(path, { ...disk.status(path)!, ...owner });
+        const { uid, gid } = disk.status(path)!;
+        deepStrictEqual({ uid, gid }, owner, path);
+      }
+    }
+  },
+);

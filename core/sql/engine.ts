@@ -363,6 +363,8 @@ export interface EngineConnection {
   readonly failure: unknown;
   /** The memory that closing the connection would release. Reading this never calls SQLite. */
   readonly memoryBytes: number;
+  /** The memory that SQLite uses now. If the build does not count its allocations, this equals `memoryBytes`. */
+  readonly allocatedBytes: number;
   /** Closes the files and discards the memory, without calling SQLite. Nothing is checkpointed or rolled back. */
   close(): void;
   /** Ends a connection whose instance may be corrupt. The instance is never used again. */

@@ -14,7 +14,7 @@ export interface SessionLimits {
   readonly heapBytesMax: number;
   /** The maximum size of a string, blob or row. */
   readonly valueBytesMax: number;
-  /** Whether the session runs inline statements, whose function calls are limited. See `inline_function.ts`. */
+  /** Whether the session runs inline statements, whose function calls and memory growth are limited. */
   readonly limitsCalls: boolean;
   readonly resultRowsMax: number;
   readonly resultBytesMax: number;

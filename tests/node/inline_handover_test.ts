@@ -264,3 +264,20 @@ Deno.test("transactions stay on the main thread across WAL checkpoints", async (
   for (let count = 0; count < 80; count++) await cluster.transact(steps);
   strictEqual(cluster.inlineCount - before, 80);
 });
+
+Deno.test("a write whose array outgrows the main thread's limit finishes in an executor", async () => {
+  const numbers =
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 600) SELECT i FROM n";
+  const sql =
+    "INSERT INTO t (v) SELECT json_group_array(?) ->> '$[#-1]' || count(*) FROM n WHERE rowid <= ? RETURNING id";
+  for (const mode of ["OFF", "ON"]) {
+    await using cluster = await Cluster.open();
+    await cluster.execute(`CREATE TABLE n AS ${numbers}`, "main");
+    await cluster.execute(`PRAGMA concurrent_transactions = ${mode}`, "main");
+    const small: Step = [sql, "x", 2];
+    await cluster.warm([small]);
+    const large = "x".repeat(16_000);
+    await cluster.transact([small, [sql, large, 600], ["COMMIT"]]);
+    deepStrictEqual(await cluster.rows(1, "SELECT v FROM t ORDER BY id"), [["x2"], [`${large}600`]], mode);
+  }
+});

@@ -286,3 +286,18 @@ Deno.test("a linearizable read never returns synchronously without confirmation 
   await cluster.finish(write.catch(() => undefined));
   await cluster.close();
 });
+
+Deno.test("an ORM's to-many query runs inline, and in an executor when its array is huge", async () => {
+  await withRows(async (cluster, read) => {
+    const nested = `SELECT id, (SELECT coalesce(json_group_array(json_array(c.id, ?1)), json_array())
+      FROM t c WHERE c.id BETWEEN t.id AND ?2) FROM t WHERE id = 1`;
+    await warm(cluster, read, nested, ["a", 2]);
+    const before = shortReads(cluster);
+    deepStrictEqual(await read(nested, ["b", 3]), [[1, '[[1,"b"],[2,"b"],[3,"b"]]']]);
+    const [[, huge] = []] = await read(nested, ["x".repeat(16_000), 600]);
+    strictEqual(JSON.parse(huge as string).length, 600);
+    strictEqual(shortReads(cluster), before + 1);
+    await cluster.advance(100);
+    await warm(cluster, read, nested, ["a", 2]);
+  });
+});

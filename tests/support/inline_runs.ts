@@ -53,6 +53,8 @@ const EXPRESSIONS = [
   "max(v)",
   "count(v)",
   "sum(id)",
+  "group_concat(v)",
+  "json_group_array(v)",
   "v || v",
   "k = v",
   "v, v, v, v, v",

@@ -4,7 +4,7 @@ import type { SqlSession } from "../sql_session.ts";
 
 /** These functions parse or copy each argument once, which takes under a millisecond for the largest inline value. */
 export const JSON_FUNCTIONS: ReadonlySet<string> = new Set(
-  ["json", "json_valid", "json_extract", "->", "->>", "json_object", "json_array"],
+  ["json", "json_valid", "json_extract", "->", "->>", "json_object", "json_array", "json_group_array"],
 );
 /** The guard runs only between the iterations of a loop, so the calls in one iteration need a limit. */
 const CALLS_MAX = 8;

@@ -46,8 +46,8 @@ const INLINE_FUNCTIONS = words(`
   lower upper
 `);
 const AGGREGATE_OPERATIONS = words("AggStep AggStep1 AggFinal AggValue");
-/** Aggregates that only add or compare. */
-const INLINE_AGGREGATES = words("count sum total avg min max");
+/** Aggregates that only add, compare or append. `group_concat` stops at the value limit. See also `inline_growth.ts`. */
+const INLINE_AGGREGATES = words("count sum total avg min max group_concat string_agg json_group_array");
 
 /** Column indexes in the output of EXPLAIN. */
 const ADDRESS_COLUMN = 0;
@@ -96,7 +96,8 @@ function hasOnlyInlineOperations(session: SqlSession, statement: SqlWithOptions)
       if (engine.columnInteger(ADDRESS_COLUMN) === 0) programs++;
       // `isRecursive` cannot see into those programs. Every recursive query has this operation.
       if (programs > 1 && opcode === "OpenPseudo") return false;
-      if (FUNCTION_OPERATIONS.has(opcode) && JSON_FUNCTIONS.has(name)) jsonCalls.push(name);
+      const isCall = FUNCTION_OPERATIONS.has(opcode) || opcode === "AggStep";
+      if (isCall && JSON_FUNCTIONS.has(name)) jsonCalls.push(name);
       else if (!isInlineOperation(session, opcode, name)) return false;
       if (length > PROGRAM_LENGTH_MAX || programs > programsMax) return false;
     }

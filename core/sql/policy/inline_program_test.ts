@@ -32,6 +32,8 @@ const SHORT = [
   "SELECT datetime('now'), date(?), unixepoch(created), abs(u), round(created, 2), typeof(title), random() FROM p WHERE id = ?",
   "SELECT upper(name) FROM u WHERE name = lower(?)",
   "SELECT json_extract(coalesce(name, age, 1), '$.a'), name -> 'a', name ->> 'a', json_object('a', json(?)) FROM u WHERE id = ?",
+  "SELECT group_concat(title), string_agg(title, ';') FROM p WHERE u = ?",
+  "SELECT (SELECT json_group_array(json_array(id, title)) FROM (SELECT * FROM p WHERE u = u.id LIMIT 5)) FROM u",
   "SELECT 1",
 ];
 
@@ -47,7 +49,7 @@ const LONG = [
   `SELECT ${Array(9).fill("json(name)")} FROM u WHERE id = ?`,
   "WITH RECURSIVE r (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r LIMIT 5) SELECT max(i) FROM r",
   "WITH RECURSIVE r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r ORDER BY 1 LIMIT 5) SELECT max(i) FROM r",
-  "SELECT group_concat(title) FROM p WHERE u = ?",
+  `SELECT ${Array.from({ length: 9 }, (_, at) => `json_group_array(id + ${at})`)} FROM p WHERE u = ?`,
   "SELECT value FROM json_each('[1]')",
   "SELECT * FROM pragma_table_info('u')",
   "PRAGMA user_version",

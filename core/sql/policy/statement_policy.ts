@@ -148,6 +148,8 @@ export interface StatementFacts {
   readonly readsRawPages: boolean;
   /** Whether the statement, or one of its views or triggers, uses LIKE. Indexes and constraints do not count. */
   readonly callsLike: boolean;
+  /** Whether the statement, or one of its views or triggers, calls `json_group_array`. */
+  readonly collectsJson: boolean;
 }
 
 /**
@@ -179,6 +181,7 @@ export class StatementPolicy {
   #volatileFunction: string | undefined;
   #readsRawPages = false;
   #callsLike = false;
+  #collectsJson = false;
   readonly #isVolatile: (name: string) => boolean;
   /**
    * The number of PRAGMAs that users' statements have compiled. A table-valued PRAGMA function compiles one
@@ -226,6 +229,7 @@ export class StatementPolicy {
     this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
     if (action === Action.read) this.onRead?.(first, second, inner);
     this.#callsLike ||= action === Action.function && second === "like";
+    this.#collectsJson ||= action === Action.function && second === "json_group_array";
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
     const rejection = this.#reject(action, first, second, database);
     if (rejection === undefined) return this.#isSkipped(action, second, inner) ? "ignore" : "allow";
@@ -266,6 +270,7 @@ export class StatementPolicy {
     this.#volatileFunction = undefined;
     this.#readsRawPages = false;
     this.#callsLike = false;
+    this.#collectsJson = false;
   }
 
   facts(): StatementFacts {
@@ -283,6 +288,7 @@ export class StatementPolicy {
       volatileFunction: this.#volatileFunction,
       readsRawPages: this.#readsRawPages,
       callsLike: this.#callsLike,
+      collectsJson: this.#collectsJson,
     };
   }
 

@@ -200,6 +200,8 @@ export interface SqliteInstance {
   readonly module: SqliteModule;
   /** See `EngineConnection.memoryBytes`. */
   readonly memoryBytes: number;
+  /** See `EngineConnection.allocatedBytes`. */
+  readonly allocatedBytes?: number;
   /** See `EngineConnection.memory`. */
   readonly memory?: EngineMemory;
   /** Called after the last call into SQLite. An instance that is not intact must never be reused. */

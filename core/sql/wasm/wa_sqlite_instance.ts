@@ -49,6 +49,8 @@ export interface WaSqliteModule extends SqliteModule {
   _free(pointer: number): void;
   _sqlite3_config(option: number, values: number): number;
   _sqlite3_hard_heap_limit64(low: number, high: number): number;
+  /** Returns the lower 32 bits. */
+  _sqlite3_memory_used(): number;
   _sqlite3_db_config(db: number, option: number, values: number): number;
   _sqlite3_wal_checkpoint_v2(
     db: number,
@@ -116,6 +118,10 @@ class WaSqliteInstance implements SqliteInstance {
   /** This includes the stack and other pages that were never touched, so it is an upper bound. */
   get memoryBytes(): number {
     return this.module.HEAPU8.length - STACK_BYTES;
+  }
+
+  get allocatedBytes(): number {
+    return this.module._sqlite3_memory_used();
   }
 
   /** This build never shares or reuses an instance. */

@@ -69,6 +69,10 @@ export class WasmConnection implements EngineConnection {
     return this.#instance.memoryBytes;
   }
 
+  get allocatedBytes(): number {
+    return this.#instance.allocatedBytes ?? this.memoryBytes;
+  }
+
   get memory(): EngineMemory | undefined {
     return this.#instance.memory;
   }

@@ -1,6 +1,7 @@
 /** Tests how `SqlPool` schedules queries that take more than 1 ms, such as table scans. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { PoolFixture, type ScriptedExecutor } from "../../../tests/support/pool_fixture.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
 
 /** Sends a query, and returns the executor that received it. */
 function send(bench: PoolFixture, sql: string): [ScriptedExecutor, Promise<string>] {
@@ -30,8 +31,8 @@ async function withBusyExecutor(): Promise<PoolFixture> {
   return bench;
 }
 
-Deno.test("SqlPool neither replaces its executors nor adds any for one client's repeated scans", async () => {
-  const bench = new PoolFixture(8);
+/** Scans once a second for a while, and returns for each executor that started whether it has ended. */
+async function scanRepeatedly(bench: PoolFixture): Promise<boolean[]> {
   for (let second = 0; second < 200; second++) {
     for (const executor of bench.executors.filter(({ isUp }) => !isUp)) {
       executor.isUp = true;
@@ -41,7 +42,34 @@ Deno.test("SqlPool neither replaces its executors nor adds any for one client's 
     bench.clock.advance(1_000);
     bench.pool.tick();
   }
-  deepStrictEqual(bench.executors.map(({ isTerminated }) => isTerminated), [false, false, false]);
+  return bench.executors.map(({ isTerminated }) => isTerminated);
+}
+
+for (const [database, count] of [["main", 1], [SETTINGS_DATABASE, 1], ["other", 3]] as const) {
+  for (const kind of ["query", "write"]) {
+    Deno.test(`SqlPool keeps ${count} executors for one client's scans after a ${kind} in ${database}`, async () => {
+      const bench = new PoolFixture(8);
+      if (database !== "main") bench.create(database);
+      if (kind === "write") {
+        bench.write(bench.store.find(database)!.id);
+        bench.reader(0).finishWrite();
+      } else {
+        void bench.read("first", { database });
+        bench.reader(0).finish();
+      }
+      deepStrictEqual(await scanRepeatedly(bench), Array(count).fill(false));
+    });
+  }
+}
+
+Deno.test("SqlPool starts a second executor for one database once its only executor is demoted", () => {
+  const bench = new PoolFixture(8);
+  bench.reader(0).answer({ kind: "ready" });
+  bench.clock.advance(1_000);
+  const [executor] = send(bench, "slow");
+  strictEqual(bench.executors.length, 1);
+  executor.answer({ kind: "cpu_used", cpuMs: 100 });
+  strictEqual(bench.executors.length, 2);
 });
 
 Deno.test("SqlPool demotes no further executor once a query with one slow run is fast again", async () => {

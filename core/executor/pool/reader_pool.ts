@@ -416,6 +416,7 @@ export class ReaderPool {
       slot.follow(database, this.#deps.sessionBytesMax).readAll()
     );
     slot.begin(started, lane, nowMs);
+    for (const { job, view } of reads) if (job.kind !== "pages") this.#slots.noteUse(view.database);
     // This executor may be busy for a while, so keep spares. The exception is an executor that is only
     // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000
     // pages.

@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { GroupId, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { SegmentInfo } from "../../log/segment_table.ts";
 import type { Database } from "../../pages/database.ts";
@@ -449,6 +450,8 @@ export class ExecutorSlots {
   readonly #slots: ExecutorSlot[] = [];
   readonly #slice: ShortSlice | undefined;
   #lastNumber = 0;
+  /** The first user database that an executor ran SQL for, until there is a second one. */
+  #user: Pick<Database, "groupId" | "id"> | "none" | "several" = "none";
   /**
    * Set if an executor failed to start and the next attempt is not due yet. Meanwhile, work waits for the
    * executors that are already running.
@@ -565,16 +568,28 @@ export class ExecutorSlots {
     this.startAnother();
   }
 
+  /** Call before `keepSpares` for each database that an executor is about to run SQL for. */
+  noteUse({ groupId, id, name }: Database): void {
+    if (this.#user === "several" || name === SETTINGS_DATABASE) return;
+    if (this.#user === "none") this.#user = { groupId, id };
+    else if (this.#user.id !== id || this.#user.groupId !== groupId) this.#user = "several";
+  }
+
   /**
    * Keeps spare executors available while another begins work that may be slow. Starting an executor and
    * warming it up takes about 0.5 s of CPU time, so idle ones are kept alive rather than replaced.
+   *
+   * A single database may wait for that start, so it gets spares only once it has slow statements. Under a memory
+   * budget, the memory for spares is set aside anyway.
    */
   keepSpares(): void {
     const spares = this.#slots.filter((slot) =>
       slot.isReady && !slot.isSlow && !slot.isInTransaction && this.#isIdle(slot)
     );
     for (const spare of spares.slice(0, SPARE_COUNT)) spare.keepAlive();
-    if (spares.length < SPARE_COUNT) this.startAnother();
+    const areNeeded = this.#user === "several" || this.countMax < Infinity ||
+      this.#slots.some(({ isSlow }) => isSlow);
+    if (areNeeded && spares.length < SPARE_COUNT) this.startAnother();
   }
 
   /**
@@ -607,6 +622,7 @@ export class ExecutorSlots {
   demote(slot: ExecutorSlot): void {
     const slowMax = Math.min(EXTRA_MAX, this.countMax - 1);
     if (slot.isSlow || this.#slots.filter(({ isSlow }) => isSlow).length < slowMax) slot.demote();
+    if (slot.isSlow && this.#slots.length === 1) this.startAnother();
   }
 
   /** @returns the replacement, which has not been started */

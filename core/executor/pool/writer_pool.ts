@@ -307,6 +307,7 @@ export class WriterPool {
     const runMsMax = runMsOf(work);
     const waitedMs = queueMs + (work.kind === "write" ? work.waitedMs ?? 0 : 0);
     slot.begin([{ jobId, job, runMsMax, timeoutMs: runMsMax + waitedMs }], lane, this.#deps.clock.nowMs());
+    this.#slots.noteUse(database);
     if (lane !== "short") this.#slots.keepSpares();
     if (job.mayJoinGroup && slot !== local?.slot) {
       this.#groups.set(slot, (this.#groups.get(slot) ?? 0) + 1);

@@ -2,6 +2,7 @@
  * Authenticated encryption for connections that use a cluster secret. The frame stream is split into sealed
  * chunks. An attacker cannot read them, and any attempt to modify, drop, replay or reorder them is detected.
  */
+import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { encodeControl } from "./control.ts";
 import { encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
@@ -14,6 +15,8 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 /** Sealing a chunk of this size blocks the main thread for 0.1 ms. */
 export const SEALED_CHUNK_BYTES_MAX = 64 * 1024;
+/** For a chunk up to this size, such as a heartbeat, a library is faster than creating the runtime's cipher. */
+export const SHORT_BYTES_MAX = 128;
 const NO_FIELDS = encodeControl([]);
 /** The maximum number of bytes to allocate for data that has not been authenticated yet. */
 const SEALED_FRAME_BYTES_MAX = SEALED_CHUNK_BYTES_MAX + 64;
@@ -52,13 +55,20 @@ export class Sealer {
    */
   *seal(bytes: Uint8Array): Generator<Uint8Array> {
     for (let start = 0; start < bytes.byteLength; start += SEALED_CHUNK_BYTES_MAX) {
-      const cipher = createCipheriv(CIPHER, this.#key, this.#nonce.next(), { authTagLength: TAG_BYTES });
-      const sealed = cipher.update(bytes.subarray(start, start + SEALED_CHUNK_BYTES_MAX));
-      cipher.final();
-      const frame = encodeFrame(FrameKind.sealed, NO_FIELDS, [sealed, cipher.getAuthTag()]);
+      const bodies = this.#encrypt(bytes.subarray(start, start + SEALED_CHUNK_BYTES_MAX));
+      const frame = encodeFrame(FrameKind.sealed, NO_FIELDS, bodies);
       if (frame.byteLength > this.#buffer.byteLength) this.#buffer = new Uint8Array(frame.byteLength);
       yield frameBytes(frame, this.#buffer);
     }
+  }
+
+  #encrypt(chunk: Uint8Array): Uint8Array[] {
+    const nonce = this.#nonce.next();
+    if (chunk.byteLength <= SHORT_BYTES_MAX) return [chacha20poly1305(this.#key, nonce).encrypt(chunk)];
+    const cipher = createCipheriv(CIPHER, this.#key, nonce, { authTagLength: TAG_BYTES });
+    const sealed = cipher.update(chunk);
+    cipher.final();
+    return [sealed, cipher.getAuthTag()];
   }
 }
 
@@ -97,16 +107,18 @@ export class SealedReader {
         `Cannot decrypt ${body.byteLength} bytes: the chunk is shorter than its authentication tag`,
       );
     }
-    const decipher = createDecipheriv(CIPHER, this.#key, this.#nonce.next(), { authTagLength: TAG_BYTES });
-    decipher.setAuthTag(body.subarray(tagStart));
-    const bytes = decipher.update(body.subarray(0, tagStart));
+    const nonce = this.#nonce.next();
     try {
+      if (tagStart <= SHORT_BYTES_MAX) return chacha20poly1305(this.#key, nonce).decrypt(body);
+      const decipher = createDecipheriv(CIPHER, this.#key, nonce, { authTagLength: TAG_BYTES });
+      decipher.setAuthTag(body.subarray(tagStart));
+      const bytes = decipher.update(body.subarray(0, tagStart));
       decipher.final();
+      return bytes;
     } catch {
       throw new WireError(
         `Cannot decrypt ${tagStart} bytes: they were modified, replayed or reordered in transit`,
       );
     }
-    return bytes;
   }
 }

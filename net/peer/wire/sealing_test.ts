@@ -1,9 +1,10 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
+import { createCipheriv } from "node:crypto";
 import fc from "fast-check";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { feed, readFrames } from "./frame_reader.ts";
-import { SEALED_CHUNK_BYTES_MAX, SealedReader, Sealer } from "./sealing.ts";
+import { SEALED_CHUNK_BYTES_MAX, SealedReader, Sealer, SHORT_BYTES_MAX } from "./sealing.ts";
 import { WireError } from "./wire_error.ts";
 
 const MAX = LIMITS.peerFrameBytesMax;
@@ -100,4 +101,42 @@ Deno.test("SealedReader allocates at most one chunk for unauthenticated data", (
   long.setUint32(0, SEALED_CHUNK_BYTES_MAX + 1_000, true);
   throws(() => open(new Uint8Array(long.buffer)), /the limit is 65/);
   ok(SEALED_CHUNK_BYTES_MAX < MAX);
+});
+
+/** Seals a chunk with the runtime's cipher, as 0.11.0 does at every length. */
+function sealedByRuntime(chunk: Uint8Array, count: number): Uint8Array {
+  const nonce = Buffer.alloc(12);
+  nonce.writeUInt32LE(count);
+  const cipher = createCipheriv("chacha20-poly1305", key, nonce, { authTagLength: 16 });
+  return join([cipher.update(chunk), cipher.final(), cipher.getAuthTag()]);
+}
+
+Deno.test("short and long chunks are sealed and opened exactly as by the runtime's cipher", () => {
+  const [sealer, reader] = [new Sealer(key), new SealedReader(key, MAX)];
+  // Lengths of 1 to 3 × the limit, at every alignment. Together, they are one frame.
+  const lengths = Array.from({ length: 3 * SHORT_BYTES_MAX }, (_, at) => at + 1);
+  const frame = frameOf(lengths.reduce((sum, length) => sum + length) - frameOf(0, 5).length, 5);
+  let end = 0;
+  const opened = lengths.flatMap((length, count) => {
+    const chunk = frame.subarray(end, end += length);
+    const expected = sealedFrame(sealedByRuntime(chunk, count));
+    deepEqual(sealed(sealer, chunk), [expected], `${length} bytes`);
+    return feed(reader, expected);
+  });
+  deepEqual(plain(opened), plain(readFrames(frame, MAX)));
+});
+
+Deno.test("short and long chunks are rejected alike if any byte or the nonce differs", () => {
+  for (const length of [0, 1, SHORT_BYTES_MAX, SHORT_BYTES_MAX + 1]) {
+    const chunk = frameOf(1_000, 5).subarray(0, length);
+    const body = sealedByRuntime(chunk, 0);
+    deepEqual(open(sealedFrame(body)), []);
+    const changed = Array.from(body, (byte, at) => body.with(at, byte ^ 1 << at % 8));
+    for (const forged of [...changed, sealedByRuntime(chunk, 1), join([body, new Uint8Array(1)])]) {
+      throws(() => open(sealedFrame(forged)), {
+        name: "WireError",
+        message: /modified, replayed or reordered/,
+      });
+    }
+  }
 });

@@ -5,6 +5,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { Kysely, PostgresDialect } from "kysely";
 import { checkout, SHOP_SCHEMA, shopInvariants } from "./checkout.mjs";
+import { BLOG_SCHEMA, page } from "./page.mjs";
 
 const ROWS = 50_000;
 const SCHEMA = [
@@ -50,6 +51,7 @@ const WORKLOADS = {
     ]);
     return results[3].rows[0].id === id;
   },
+  page,
   checkout,
   "checkout-trigger": (db, id) => checkout(db, id, { hasTrigger: true }),
   "checkout-pauses": (db, id) => checkout(db, id, { pauseMs: 1 }),
@@ -63,8 +65,8 @@ const DRIVERS = {
     const { connect } = await import("walraft");
     const { transactionWithReruns, WalraftDialect } = await import("walraft/kysely");
     const database = isConcurrent ? "concurrent" : "main";
-    const admin = connect(url, { token });
-    await admin.database(database).batch([...SCHEMA, ...SHOP_SCHEMA.sqlite, "ANALYZE"]);
+    const admin = connect(url, { token, timeoutMs: 300_000 });
+    await admin.database(database).batch([...SCHEMA, ...SHOP_SCHEMA.sqlite, ...BLOG_SCHEMA, "ANALYZE"]);
     if (isConcurrent) await admin.database(database).execute("PRAGMA concurrent_transactions = ON");
     const own = token && await admin.createToken({ grants: [{ database, right: "write" }] });
     const db = connect(url, { token: own?.token, database });
@@ -113,7 +115,7 @@ const DRIVERS = {
     });
     const sql = postgres(url);
     for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));
-    for (const text of [...SHOP_SCHEMA.postgres, "ANALYZE"]) await sql.unsafe(text);
+    for (const text of [...SHOP_SCHEMA.postgres, ...BLOG_SCHEMA, "VACUUM ANALYZE"]) await sql.unsafe(text);
     const kysely = new Kysely({ dialect: new PostgresDialect({ pool: asPgPool(sql) }) });
     const kyselyTransaction = (work) => kysely.transaction().execute(work);
     return { ...adapt(sql), dialect: "postgres", kyselyTransaction };

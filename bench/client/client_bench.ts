@@ -1,13 +1,14 @@
 /**
  * Measures the installed TypeScript client in Node.js, next to mysql2 on the same three nodes. Linux only.
  *
- *   deno run -A bench/client/client_bench.ts [--before PATH] [--postgres BIN_DIRECTORY] [--node PROGRAM]
- *     [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20]
+ *   deno run -A bench/client/client_bench.ts [--before PATH] [--after PATH] [--postgres BIN_DIRECTORY]
+ *     [--node PROGRAM] [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20]
  *
  * `--only` selects rows by `WORKLOAD/CALLS/DRIVER`, such as `read/64/tls`. The drivers are `client`, `tls` (the client
- * with TLS and a token), `concurrent` (the client with concurrent transactions) and `mysql2`. `--warmup` limits each
- * system's warm-up, in seconds. A ratio is the median and the quartiles of the rounds' ratios. The run fails if a
- * workload breaks one of the application's invariants.
+ * with TLS and a token), `secret` (the client, on a cluster with a secret), `concurrent` (the client with concurrent
+ * transactions) and `mysql2`. `--before` takes a source directory or a packed npm package, and so does `--after`, which
+ * defaults to this directory. `--warmup` limits each system's warm-up, in seconds. A ratio is the median and the
+ * quartiles of the rounds' ratios. The run fails if a workload breaks one of the application's invariants.
  */
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
@@ -27,7 +28,7 @@ const PACKAGES = ["kysely@0.28.20", "mysql2@3.27.0", "postgres@4.4.0"];
 /** A writer stays in an executor for a while after a large batch, so single calls are measured first. */
 const LOADS = [
   ...[1, 64].flatMap((calls) =>
-    ["read", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
+    ["read", "page", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
   ),
   ...["", "-pauses", "-delay", "-trigger"].map((variant) => ({ workload: `checkout${variant}`, calls: 64 })),
   { workload: "batch", calls: 64 },
@@ -36,8 +37,9 @@ const LOADS = [
 const DRIVERS = {
   client: /./,
   tls: /^(?!checkout-)/,
+  secret: /^(?:read|page|insert)/,
   concurrent: /^(?:transaction|checkout)/,
-  mysql2: /^(?!checkout|batch)/,
+  mysql2: /^(?!checkout|batch|page)/,
 } as const;
 
 interface Server {
@@ -76,6 +78,7 @@ interface System extends Application {
 const { values: options } = parseArgs({
   options: {
     before: { type: "string" },
+    after: { type: "string", default: `${import.meta.dirname}/../..` },
     postgres: { type: "string" },
     node: { type: "string", default: "node" },
     only: { type: "string", default: "" },
@@ -93,11 +96,12 @@ function driversFor({ workload, calls }: Load): Driver[] {
   );
 }
 
-/** Returns a project with the application and the npm package of a source directory. */
+/** Returns a project with the application and an npm package, which is built if `source` is a directory. */
 function installProject(source: string): string {
   const cwd = Deno.makeTempDirSync({ prefix: "walraft-client-" });
   stack.defer(() => Deno.remove(cwd, { recursive: true }));
-  execFileSync(Deno.execPath(), ["task", "--quiet", "pack", "--output", cwd], { cwd: source });
+  if (Deno.statSync(source).isFile) Deno.copyFileSync(source, `${cwd}/walraft.tgz`);
+  else execFileSync(Deno.execPath(), ["task", "--quiet", "pack", "--output", cwd], { cwd: source });
   const [tarball] = Deno.readDirSync(cwd);
   Deno.writeTextFileSync(`${cwd}/package.json`, "{}");
   execFileSync("npm", [
@@ -108,16 +112,17 @@ function installProject(source: string): string {
     tarball!.name,
     ...PACKAGES,
   ], { cwd });
-  for (const file of ["application.mjs", "checkout.mjs"]) {
+  for (const file of ["application.mjs", "checkout.mjs", "page.mjs"]) {
     Deno.copyFileSync(new URL(file, import.meta.url), `${cwd}/${file}`);
   }
   return cwd;
 }
 
-/** @param token if set, the nodes also use TLS */
-async function startNodes(project: string, token?: string): Promise<Nodes> {
+async function startNodes(project: string, protection?: "tls" | "secret"): Promise<Nodes> {
   const { certificate, key } = await authority.sign("node");
+  const token = protection === "tls" ? crypto.randomUUID() : undefined;
   const security = token === undefined ? [] : ["--token", token, "--tls-cert", certificate, "--tls-key", key];
+  if (protection === "secret") security.push("--cluster-secret", crypto.randomUUID());
   const cluster = stack.use(await BenchCluster.empty(["--exit-with-parent", STABLE_LEADER, ...security]));
   for (let count = 0; count < 3; count++) {
     const node = cluster.addNode();
@@ -162,26 +167,30 @@ async function startApplication(project: string, server: Server): Promise<Applic
   return { measure, checkInvariants: () => application.ask({ isCheck: true }, 0) };
 }
 
+/** Starts only what the selected rows need, because even an idle node takes CPU time from the others. */
 async function startWalraft(name: System["name"], project: string): Promise<System[]> {
-  const nodes = await startNodes(project);
-  const mysql: Server = { ...nodes, driver: "mysql2", url: nodes.mysqlUrl };
-  return [
-    { name, driver: "client", ...await startApplication(project, nodes) },
-    { name, driver: "concurrent", ...await startApplication(project, { ...nodes, isConcurrent: true }) },
-    { name, driver: "mysql2", ...await startApplication(project, mysql) },
-  ];
+  const wanted = new Set(LOADS.flatMap(driversFor));
+  const systems: System[] = [];
+  const add = async (driver: Driver, server: Server): Promise<void> =>
+    void systems.push({ name, driver, ...await startApplication(project, server) });
+  if (!wanted.isDisjointFrom(new Set(["client", "concurrent", "mysql2"]))) {
+    const nodes = await startNodes(project);
+    await add("client", nodes);
+    if (wanted.has("concurrent")) await add("concurrent", { ...nodes, isConcurrent: true });
+    if (wanted.has("mysql2")) await add("mysql2", { ...nodes, driver: "mysql2", url: nodes.mysqlUrl });
+  }
+  for (const driver of ["tls", "secret"] as const) {
+    if (wanted.has(driver)) await add(driver, await startNodes(project, driver));
+  }
+  return systems;
 }
 
 async function startSystems(): Promise<System[]> {
-  const project = installProject(`${import.meta.dirname}/../..`);
+  const project = installProject(options.after);
   const before = options.before === undefined ? undefined : installProject(options.before);
   // This replaces any authority that the machine needs for downloads, so they come first.
   Deno.env.set("NODE_EXTRA_CA_CERTS", authority.file);
   const systems = await startWalraft("walraft", project);
-  if (LOADS.flatMap(driversFor).includes("tls")) {
-    const nodes = await startNodes(project, crypto.randomUUID());
-    systems.push({ name: "walraft", driver: "tls", ...await startApplication(project, nodes) });
-  }
   if (before !== undefined) systems.push(...await startWalraft("walraft before", before));
   if (options.postgres !== undefined) {
     const servers = stack.use(await ServerProcesses.open("postgres"));

@@ -11,14 +11,7 @@ if (import.meta.main) {
   ignoreDebuggerSignal();
   const writesFiles = command === "files" && ["upload", "set-aside", "extract"].includes(settings);
   if (command !== "mount" && !writesFiles) revokeNativeCalls();
-  if (command === "executor") {
-    const [{ runExecutor }, { SQL_ADDITIONS }] = await Promise.all([
-      import("./core/host/executor/executor_program.ts"),
-      import("./net/node/sql_additions.ts"),
-    ]);
-    await runExecutor(settings, SQL_ADDITIONS);
-    Deno.exit(0);
-  }
+  if (command === "executor") await import("./net/node/executor_main.ts");
   if (command === "serving") {
     const [{ runServing }, { SQL_ADDITIONS }] = await Promise.all([
       import("./net/server/processes/serving_program.ts"),

@@ -15,6 +15,7 @@ import {
 import { ownTarget } from "../../net/cli/packaging/targets.ts";
 import { denoDirectory } from "../../net/cli/procedures/own_deno.ts";
 import { type BuiltExecutable, withBuiltExecutable, withExecutable } from "./built_executable.ts";
+import { checkBundles, checkUpgradeInPlace } from "./bundles.ts";
 import { checkDebuggerSignal } from "./debugger_signal.ts";
 import { checkFirstStart } from "./first_start.ts";
 import { checkLaunchedMount, checkUserMount } from "./launched_mount.ts";
@@ -136,6 +137,13 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
       assert.deepEqual([...Deno.readDirSync(executable.workDirectory)], []);
     });
 
+    await test.step("the bundles are ASCII, and a stack trace leads to the source", () =>
+      checkBundles(executable));
+    await test.step({
+      name: "a node exits rather than run another version's executor",
+      ignore: Deno.build.os !== "linux",
+      fn: () => checkUpgradeInPlace(executable),
+    });
     await test.step({
       name: "mount: the command gets the caller's environment, and an ordinary user can mount",
       ignore: await lacksFuse(),

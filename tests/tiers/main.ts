@@ -64,11 +64,13 @@ async function runAll(
 /** A node starts from a bundle in about half the CPU time, and the bundle is what users run. */
 async function bundledProgram(directory: string): Promise<string> {
   const { bundleProgram } = await import("../../net/cli/packaging/bundle_program.ts");
+  const { EXECUTOR_BUNDLE } = await import("../../core/host/executor/program_files.ts");
   await Deno.mkdir(directory);
   const { programName } = await bundleProgram(`${ROOT}main.ts`, directory);
   // The launchers do this too, so that no node keeps the memory that analyzing the bundle takes.
   const { runDeno } = await import("../../net/cli/packaging/run_deno.ts");
-  await runDeno(["cache", "--no-config", "--no-lock", `${directory}/${programName}`]);
+  const bundles = [programName, EXECUTOR_BUNDLE].map((name) => `${directory}/${name}`);
+  await runDeno(["cache", "--no-config", "--no-lock", ...bundles]);
   takeChildSeconds();
   return `${directory}/${programName}`;
 }

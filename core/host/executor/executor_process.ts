@@ -11,13 +11,14 @@ import type { ExecutorFile } from "./executor_file.ts";
 import type { LogLevel } from "../../base/monitoring/log_events.ts";
 import type { LogFormat } from "../console_events.ts";
 import { allow, childCommand } from "../child_command.ts";
+import { OTHER_VERSION_EXIT_CODE, OWN_VERSION } from "../child_version.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { bufferCollector } from "../process_memory.ts";
 import { ProcessPipe } from "../process_pipe.ts";
 import { DenoDisk } from "../deno_disk.ts";
 import { type ChildProcess, spawnChild } from "../spawn_child.ts";
 import { endHung } from "./end_hung.ts";
-import { programFilesCheck } from "./program_files.ts";
+import { executorProgram, programFilesCheck } from "./program_files.ts";
 import { makeTemporaryDirectory, spillPath } from "./temporary_disk.ts";
 
 /** An executor's startup settings, passed as a JSON argument to the `executor` command. */
@@ -28,6 +29,7 @@ export interface ExecutorSettings {
   /** Index of this executor's record in the `executors` file. */
   readonly record: number;
   readonly nodeProcessId: number;
+  readonly nodeVersion: string;
   /** Whether the executor writes files. Only a compiled binary needs this setting. */
   readonly mayWrite: boolean;
   /** The SQLite build to use for all databases except UTF-16 ones. */
@@ -45,20 +47,17 @@ export interface ExecutorSettings {
 }
 
 export interface ExecutorOptions
-  extends Omit<ExecutorSettings, "record" | "nodeProcessId" | "engine" | "mayWrite"> {
+  extends Omit<ExecutorSettings, "record" | "nodeProcessId" | "nodeVersion" | "engine" | "mayWrite"> {
   /**
    * Returns the SQLite build to use. It is called each time an executor starts, because the node does not
    * know the build until it joins a cluster.
    */
   readonly engine: () => EngineName;
-  /**
-   * URL of main.ts or the bundle. Executors run the same program as the node, so a single file is enough to
-   * deploy.
-   */
+  /** URL of main.ts or the bundle. See `executorProgram`. */
   readonly program: string;
   /** It needs two records for each executor, because an executor can outlive the start of its replacement by seconds. */
   readonly file: ExecutorFile;
-  /** Called if the program's files are gone, so that no executor can start until the node restarts. */
+  /** Called if the program's files are gone or replaced, so that no executor can start until the node restarts. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -84,7 +83,13 @@ export function executorProcesses({ program, file, onFatal, ...settings }: Execu
   const collect = settings.budget && bufferCollector("results");
   const disk = new DenoDisk(dataDirectory);
   const assets = [settings.scriptFile, ...Object.values(settings.engineFiles)];
-  const requireProgramFiles = programFilesCheck([fileURLToPath(program), ...assets], onFatal);
+  const entry = executorProgram(program);
+  const requireProgramFiles = programFilesCheck([fileURLToPath(entry), ...assets], onFatal);
+  const onExit = (code: number | null): void => {
+    if (code !== OTHER_VERSION_EXIT_CODE) return;
+    const reason = `${fileURLToPath(entry)} was replaced by another version`;
+    onFatal(new Error(`Cannot start executors: ${reason}; start the node again`));
+  };
   return (options): Executor => {
     const fail = (reason: string): void => options.onDied(`did not start: ${reason}`, false);
     let record: number | undefined;
@@ -104,15 +109,17 @@ export function executorProcesses({ program, file, onFatal, ...settings }: Execu
         blockBytes: disk.blockBytes,
         record,
         nodeProcessId: Deno.pid,
+        nodeVersion: OWN_VERSION,
         mayWrite: options.mayWrite,
       };
       const command = [
-        ...childCommand(program, permissions, given.budget?.heapBytesMax),
+        ...childCommand(entry, permissions, given.budget?.heapBytesMax),
         "executor",
         JSON.stringify(given),
       ];
       const child = spawnChild(command, given.budget && RETURNS_MEMORY);
       child.on("error", (error) => fail(error.message));
+      child.on("close", onExit);
       if (collect !== undefined) child.stdout?.on("data", collect);
       if (child.pid !== undefined) return connect(child, file, record, options);
     } catch (error) {

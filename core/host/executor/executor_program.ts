@@ -12,6 +12,7 @@ import { enginesOf } from "../../sql/wasm/load_engine.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/process/executor_core.ts";
 import { MemoryKeeper } from "../../executor/executor_memory.ts";
 import type { CpuCounters } from "../../executor/process/statement_cpu.ts";
+import { parseChildSettings } from "../child_version.ts";
 import { IS_COMPILED, revokePermissions } from "../compiled.ts";
 import { ConsoleEvents } from "../console_events.ts";
 import { DenoDisk } from "../deno_disk.ts";
@@ -40,7 +41,7 @@ export async function runExecutor(
   // Ignore these signals. They are meant for the node, and the node waits for running work to finish before
   // it stops.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
-  const given = JSON.parse(settings) as ExecutorSettings;
+  const given = parseChildSettings<ExecutorSettings>(settings);
   // This fails if the data directory was removed after the node died. `DenoDisk` would recreate it.
   const stopWord = new StopWord(given.dataDirectory, given.record, given.nodeProcessId);
   const disk = new DenoDisk(given.dataDirectory, given.blockBytes);

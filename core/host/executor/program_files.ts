@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { RUNTIME_PATH } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { mayRead } from "../deno_disk.ts";
@@ -5,13 +6,28 @@ import { mayRead } from "../deno_disk.ts";
 /** An installer can remove files briefly. The node retries a start at least every 2 s. */
 const MISSING_MS_MAX = 5_000;
 
+export const PROGRAM_BUNDLE = "walraft.js";
+/** `stub.sh` and `npm_launcher.js` use this name too. */
+export const EXECUTOR_BUNDLE = "walraft_executor.js";
+
+/**
+ * Returns the URL of the program that executors run. Their own bundle saves memory, and has its own entry in Deno's
+ * code cache, which is valid for only one set of V8 options.
+ * @param program URL of main.ts or the bundle, which also runs as an executor if the other bundle is not next to it
+ */
+export function executorProgram(program: string): string {
+  if (IS_COMPILED || !program.endsWith(`/${PROGRAM_BUNDLE}`)) return program;
+  const own = new URL(EXECUTOR_BUNDLE, program).href;
+  return isVisible(fileURLToPath(own)) ? own : program;
+}
+
 /**
  * Returns a function that throws if a file that executors need is gone. If it stays gone, the function calls
  * `onFatal`, because only a restart unpacks the files again.
  * @param paths the program and its assets
  */
 export function programFilesCheck(paths: readonly string[], onFatal: (error: Error) => void): () => void {
-  const needed = [RUNTIME_PATH, ...paths].filter((path) => mayRead(path) && sizeOf(path) !== undefined);
+  const needed = [RUNTIME_PATH, ...paths].filter(isVisible);
   // A compiled binary contains the program, so another version of it cannot serve as an executor.
   const binaryBytes = IS_COMPILED ? sizeOf(RUNTIME_PATH) : undefined;
   let missingSinceMs: number | undefined;
@@ -26,6 +42,10 @@ export function programFilesCheck(paths: readonly string[], onFatal: (error: Err
     }
     throw new Error(reason);
   };
+}
+
+function isVisible(path: string): boolean {
+  return mayRead(path) && sizeOf(path) !== undefined;
 }
 
 function sizeOf(path: string): number | undefined {

@@ -5,6 +5,7 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { EXECUTOR_BUNDLE } from "../../../core/host/executor/program_files.ts";
 import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../self_command.ts";
 import { type BundledProgram, bundleProgram } from "./bundle_program.ts";
 import { runDeno } from "./run_deno.ts";
@@ -29,7 +30,9 @@ export async function embeddedFiles(target: string, directory: string): Promise<
   const program = await bundleProgram(ENTRY, directory);
   const esbuild = await esbuildBinary(target);
   await Deno.writeFile(`${directory}/${esbuild.name}`, esbuild.bytes);
-  return { ...program, assetNames: [...program.assetNames, esbuild.name] };
+  // A compiled binary can start only its main module, so its executors have no use for their own bundle.
+  const assetNames = program.assetNames.filter((name) => name !== EXECUTOR_BUNDLE);
+  return { ...program, assetNames: [...assetNames, esbuild.name] };
 }
 
 export async function compileExecutable(target: string, outputPath: string): Promise<void> {

@@ -300,7 +300,8 @@ const [file = deno, ...leading] = [...blockingPrefix(deno), deno];
 // A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
 if (process.argv[2] === "serve" || IS_MOUNT) {
   const flags = ["--no-config", "--no-lock", "--no-remote", "--no-npm"];
-  spawnSync(file, [...leading, "cache", ...flags, program], { env, stdio: "ignore" });
+  const bundles = [program, path.join(PROGRAM, "walraft_executor.js")];
+  spawnSync(file, [...leading, "cache", ...flags, ...bundles], { env, stdio: "ignore" });
 }
 const execve =
   /** @type {{ execve?: (file: string, args: string[], env: object) => never }} */ (process).execve;

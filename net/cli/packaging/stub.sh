@@ -102,7 +102,7 @@ start() {
   unset NODE_OPTIONS DENO_V8_FLAGS OTEL_DENO COMPLETE
   # A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
   if [ "${1-}" = serve ] || [ "${1-}" = mount ]; then
-    "$home/deno" cache --no-config --no-lock --no-remote --no-npm "$home/$program" </dev/null >/dev/null 2>&1
+    "$home/deno" cache --no-config --no-lock --no-remote --no-npm "$home/$program" "$home/walraft_executor.js" </dev/null >/dev/null 2>&1
   fi
   ffi= block=
   case $target in linux-*)

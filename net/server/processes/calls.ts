@@ -17,9 +17,11 @@ import type { HttpCounts } from "../http/metrics.ts";
 import type { RelayClient, RelayServer } from "./relay_calls.ts";
 
 /** A serving process's startup settings, passed as a JSON argument. Other users can see it, so it holds no secret. */
-export interface ServingSettings
-  extends
-    Pick<ExecutorSettings, "dataDirectory" | "record" | "nodeProcessId" | "engine" | "engineFiles" | "log"> {
+export interface ServingSettings extends
+  Pick<
+    ExecutorSettings,
+    "dataDirectory" | "record" | "nodeProcessId" | "nodeVersion" | "engine" | "engineFiles" | "log"
+  > {
   readonly http: HostPort;
   readonly tls: { readonly files: TlsFiles; readonly allowsClear: boolean } | undefined;
   readonly version: string;

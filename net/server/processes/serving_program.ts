@@ -3,6 +3,7 @@ import process from "node:process";
 import { setImmediate } from "node:timers";
 import { stackOf } from "../../../core/base/errors.ts";
 import type { ExecutorCoreOptions } from "../../../core/executor/process/executor_core.ts";
+import { parseChildSettings } from "../../../core/host/child_version.ts";
 import { IS_COMPILED, revokePermissions } from "../../../core/host/compiled.ts";
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { DenoDisk } from "../../../core/host/deno_disk.ts";
@@ -34,7 +35,7 @@ type SqlAdditions = Pick<ExecutorCoreOptions, "formats" | "functions">;
  */
 export async function runServing(json: string, protocols: SqlAdditions): Promise<never> {
   ignoreSignals();
-  const settings = JSON.parse(json) as ServingSettings;
+  const settings = parseChildSettings<ServingSettings>(json);
   if (IS_COMPILED) revokePermissions("net");
   const { read: readNotice } = new StopWord(settings.dataDirectory, settings.record, settings.nodeProcessId);
   const [clock, random, events] = [new SystemClock(), new SystemRandom(), new ConsoleEvents(...settings.log)];

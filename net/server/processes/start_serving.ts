@@ -1,5 +1,6 @@
 import type { MessagePipe } from "../../../core/base/ports.ts";
 import { allow, childCommand } from "../../../core/host/child_command.ts";
+import { OWN_VERSION } from "../../../core/host/child_version.ts";
 import type { ExecutorFile } from "../../../core/host/executor/executor_file.ts";
 import { ProcessPipe } from "../../../core/host/process_pipe.ts";
 import { type ChildProcess, spawnChild } from "../../../core/host/spawn_child.ts";
@@ -27,7 +28,7 @@ export interface Child {
 export function startServing(
   program: string,
   file: ExecutorFile,
-  settings: Omit<ServingSettings, "record" | "nodeProcessId">,
+  settings: Omit<ServingSettings, "record" | "nodeProcessId" | "nodeVersion">,
 ): Child {
   const { dataDirectory, engineFiles, tls, http } = settings;
   const certificates = Object.values(tls?.files ?? {}).filter((path) => path !== undefined);
@@ -41,7 +42,7 @@ export function startServing(
     throw new Error(`${file.recordCount} child processes are running or still exiting`);
   }
   try {
-    const given: ServingSettings = { ...settings, record, nodeProcessId: Deno.pid };
+    const given: ServingSettings = { ...settings, record, nodeProcessId: Deno.pid, nodeVersion: OWN_VERSION };
     const child = spawnChild([...command, "serving", JSON.stringify(given)]);
     if (child.pid === undefined) throw new Error("the operating system cannot create another process");
     file.started(record, child.pid);

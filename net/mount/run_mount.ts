@@ -1,6 +1,6 @@
 /** Takes a mount from its checks through the standby to its lease. `serve_mount.ts` then runs it. */
 import type { NodeError } from "../../core/base/errors.ts";
-import { bufferCollector } from "../../core/host/process_memory.ts";
+import { bufferCollector, limitHeapGrowth } from "../../core/host/process_memory.ts";
 import type { Lease } from "../../core/mount/lease.ts";
 import { CommandUser } from "./command_user.ts";
 import { MountedFiles, retireNamedCopies } from "./directory/mounted_files.ts";
@@ -46,6 +46,7 @@ export async function runMount(
   // A standby must learn now that it cannot mount, and not during a takeover.
   attach(directory.path, options.allowsOthers).close();
   detachStopped(directory.path);
+  limitHeapGrowth();
   const collecting = setInterval(bufferCollector("results"), COLLECT_EVERY_MS);
   try {
     let plan: MountPlan | undefined;

@@ -6,6 +6,7 @@ import type { Turns } from "./turns.ts";
 
 const ZEROS = new Uint8Array(CHUNK_BYTES);
 const HASH_OF_ZEROS = ZEROS.subarray(0, HASH_BYTES);
+const ENCODED_ZEROS = HASH_OF_ZEROS.toBase64();
 const NO_HASHES = new Uint8Array(0);
 /** It is used only between two waits. */
 const BUFFER = new Uint8Array(CHUNK_BYTES);
@@ -36,7 +37,16 @@ export function chunkCountOf(size: number): number {
 export class ChunkHashes {
   /** A download may include chunks that are newer than the file's row, but none from after this version. */
   newestVersion = 0;
-  #bytes: Uint8Array = NO_HASHES;
+  /** A single hash is kept in Base64, because a typed array would take 160 bytes more for each small file. */
+  #stored: Uint8Array | string = NO_HASHES;
+
+  get #bytes(): Uint8Array {
+    return typeof this.#stored === "string" ? Uint8Array.fromBase64(this.#stored) : this.#stored;
+  }
+
+  set #bytes(bytes: Uint8Array) {
+    this.#stored = bytes.length === HASH_BYTES ? bytes.toBase64() : bytes;
+  }
 
   static async ofFile(file: LocalFile, turns: Turns): Promise<ChunkHashes> {
     const hashes = new ChunkHashes();
@@ -64,7 +74,7 @@ export class ChunkHashes {
 
   /** At least the number of chunks up to the last one that has data. */
   get count(): number {
-    return this.#bytes.length / HASH_BYTES;
+    return typeof this.#stored === "string" ? 1 : this.#stored.length / HASH_BYTES;
   }
 
   get(number: number): Uint8Array {
@@ -78,17 +88,19 @@ export class ChunkHashes {
   }
 
   set(number: number, hash: Uint8Array): void {
+    let bytes = this.#bytes;
     if (number >= this.count) {
       const grown = new Uint8Array(Math.max(number + 1, Math.ceil(this.count * 1.25)) * HASH_BYTES);
-      grown.set(this.#bytes);
-      this.#bytes = grown;
+      grown.set(bytes);
+      bytes = grown;
     }
-    this.#bytes.set(hash, number * HASH_BYTES);
+    bytes.set(hash, number * HASH_BYTES);
+    this.#bytes = bytes;
   }
 
   /** Makes every chunk from this one on zeros. */
   cut(first: number): void {
-    this.#bytes.fill(0, first * HASH_BYTES);
+    this.#bytes = this.#bytes.fill(0, first * HASH_BYTES);
   }
 
   equals(other: ChunkHashes): boolean {
@@ -96,7 +108,8 @@ export class ChunkHashes {
   }
 
   encode(): string {
-    return `${this.newestVersion}:${this.#used().toBase64()}`;
+    const isEncoded = typeof this.#stored === "string" && this.#stored !== ENCODED_ZEROS;
+    return `${this.newestVersion}:${isEncoded ? this.#stored : this.#used().toBase64()}`;
   }
 
   #used(): Uint8Array {

@@ -22,6 +22,8 @@ const TICK_MS = 30;
 const SAVE_DELAY_MS = 2_000;
 const SAVE_DELAY_MS_PER_PATH = 0.3;
 const SAVE_DELAY_MS_PER_HASH = 0.01;
+/** Their JSON is small enough for V8's young generation, which frees it soon. */
+export const ENTRIES_PER_WRITE = 500;
 
 type SavedEntry = [
   inode: number,
@@ -183,26 +185,24 @@ export class Manifest {
     const candidates = [...copy.entries()];
     const stamps = candidates.map(({ stamp }) => stamp);
     await sleep(this.#ports.clock, TICK_MS);
-    const named = candidates.filter(({ paths }) => paths.length > 0);
-    const settled = new Set(candidates.filter(({ stamp }, index) => stamp !== "" && stamp === stamps[index]));
-    const entries = named.filter((entry) => settled.has(entry));
-    const changing = named.filter((entry) => !settled.has(entry) && entry.type === "file");
-    const all = entries.concat(changing);
-    this.#hashCount = all.reduce((sum, { hashes }) => sum + (hashes?.count ?? 0), 0);
-    const saved: Saved = {
-      record: this.#record,
-      position: copy.position,
-      entries: entries.map((entry) => savedEntryOf(entry, entry.stamp)),
-      changing: changing.map((entry) => savedEntryOf(entry, "")),
-      hashes: all.map(({ hashes }) => hashes?.encode() ?? null),
-      earlier: copy.history.slice(0, -1),
-    };
+    const isSettled = ({ stamp }: Entry, index: number): boolean => stamp !== "" && stamp === stamps[index];
+    const entries = candidates.filter((entry, index) => entry.paths.length > 0 && isSettled(entry, index));
+    const changing = candidates.filter((entry, index) =>
+      entry.paths.length > 0 && !isSettled(entry, index) && entry.type === "file"
+    );
+    this.#hashCount = entries.concat(changing).reduce((sum, { hashes }) => sum + (hashes?.count ?? 0), 0);
+    const head = { record: this.#record, position: copy.position, earlier: copy.history.slice(0, -1) };
     const temporary = `${MANIFEST}.new`;
     copy.makeDirectories(PRIVATE);
     using file = copy.disk.open(temporary, copy.disk.status(temporary) === undefined ? "create" : "write");
     file.truncate(0);
     try {
-      file.writeAt(Buffer.from(JSON.stringify(saved)), 0);
+      let at = 0;
+      for (const text of jsonOf(head, entries, changing)) {
+        const bytes = Buffer.from(text);
+        file.writeAt(bytes, at);
+        at += bytes.length;
+      }
     } catch (error) {
       // The application needs the space more.
       file.truncate(0);
@@ -212,6 +212,32 @@ export class Manifest {
     copy.disk.rename(temporary, MANIFEST);
     await copy.disk.syncDirectory(PRIVATE);
   }
+}
+
+/** Yields the JSON of a `Saved` in parts. As one value, it would take more memory than the entries themselves. */
+function* jsonOf(
+  { earlier, ...head }: Pick<Saved, "record" | "position" | "earlier">,
+  entries: readonly Entry[],
+  changing: readonly Entry[],
+): Generator<string> {
+  yield JSON.stringify(head).slice(0, -1);
+  yield* listOf("entries", entries, (entry) => savedEntryOf(entry, entry.stamp));
+  yield* listOf("changing", changing, (entry) => savedEntryOf(entry, ""));
+  yield* listOf("hashes", entries.concat(changing), ({ hashes }) => hashes?.encode() ?? null);
+  yield `,"earlier":${JSON.stringify(earlier)}}`;
+}
+
+function* listOf<Name extends "entries" | "changing" | "hashes">(
+  name: Name,
+  entries: readonly Entry[],
+  itemOf: (entry: Entry) => Saved[Name][number],
+): Generator<string> {
+  yield `,"${name}":[`;
+  for (let at = 0; at < entries.length; at += ENTRIES_PER_WRITE) {
+    const items = JSON.stringify(entries.slice(at, at + ENTRIES_PER_WRITE).map(itemOf)).slice(1, -1);
+    yield at === 0 ? items : `,${items}`;
+  }
+  yield "]";
 }
 
 function savedEntryOf({ inode, type, version, truncated, paths }: Entry, stamp: string): SavedEntry {

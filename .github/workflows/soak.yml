@@ -9,6 +9,24 @@ permissions:
   contents: read
 
 jobs:
+  # A new SQLite must fail here before it reaches an application.
+  newest-sqlite:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: node:24-trixie
+      options: --init --privileged
+    env:
+      APSW: apsw
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: .ci/install /opt/tools --only "fusermount3 python3 sqlite3 strace"
+      - run: >-
+          npx -y deno@2.9.6 task test --bundle tests/mount/sqlite_versions_test.ts tests/mount/attached_test.ts
+          tests/mount/modes_test.ts tests/mount/system_calls_test.ts
+
   soak:
     runs-on: ubuntu-24.04
     timeout-minutes: 350

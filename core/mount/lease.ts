@@ -97,6 +97,15 @@ export class Lease {
     return reason;
   }
 
+  /**
+   * Ends the lease in a call whose failure SQLite ignores. The result never settles, so that the application is stopped
+   * before it can report a commit.
+   */
+  endWithoutReply(reason: Error): Promise<never> {
+    this.end(reason);
+    return new Promise(() => {});
+  }
+
   /** Ends the lease if a call's error shows that the cluster has ended it. */
   noteFailure(error: unknown): void {
     if (error instanceof NodeError && error.code === "mount_lost") this.end(error);

@@ -5,13 +5,14 @@ import { HEADER_BYTES, isWalHeader } from "../pages/database_header.ts";
 import { DatabaseFile } from "./database_file.ts";
 import { DatabaseLocks } from "./database_locks.ts";
 import { JournalFile } from "./journal_file.ts";
+import type { MappedMemory } from "./mapped_memory.ts";
 import { holds, type Origin } from "./origin.ts";
 import type { RangeLock } from "./range_locks.ts";
 import { RejectedPages } from "./rejected_pages.ts";
 import type { RemoteDatabase } from "./remote_database.ts";
 import { type MountedFile, NotPermitted, type SideFile } from "./side_file.ts";
-import { WalFile } from "./wal_file.ts";
-import { type MappedMemory, WalIndexFile } from "./wal_index_file.ts";
+import { EMPTY_WAL, WalFile } from "./wal_file.ts";
+import { WalIndexFile } from "./wal_index_file.ts";
 
 /** What SQLite appends to a database's name, after a hyphen, to name its other files. */
 export const SIDES = ["journal", "wal", "shm"] as const;
@@ -52,10 +53,11 @@ export class MountedDatabase implements MountedFile {
       case "wal":
         return sides.wal = new WalFile(this.#disk.open(), this.remote, this.#file, this.#rejected, {
           writer: () => this.walWriter,
-          noteCommit: (frameCount) => sides.shm?.noteCommit(frameCount),
+          noteWrite: () => sides.shm?.noteWalWrite(),
+          noteCommit: () => sides.shm?.noteCommit(),
         });
       case "shm":
-        return sides.shm = new WalIndexFile(mapped);
+        return sides.shm = new WalIndexFile(mapped, () => sides.wal?.end ?? EMPTY_WAL);
     }
   }
 

@@ -9,6 +9,7 @@ import {
   OTHER,
   PAGE_BYTES,
   PAGER,
+  sampleIndex,
   WAL_HEADER,
 } from "../../tests/support/mounted_pager.ts";
 import { RESERVED_LOCK, SHARED_LOCK } from "./database_locks.ts";
@@ -32,12 +33,12 @@ async function record(pager: MountedPager, page: number, bytes = original(pager,
 }
 
 /** Returns a WAL-mode connection with normal locking, and the headers that the mount stores in its WAL index. */
-async function withSharedWal(load: () => Uint8Array | undefined = () => undefined) {
+async function withSharedWal(load: (at: number, length: number) => Uint8Array | undefined = () => undefined) {
   const cluster = new MemoryMounts();
   const pager = await cluster.connect("wal");
   const stored: Uint8Array[] = [];
   const mapped = {
-    load: () => Promise.resolve(load()),
+    load: (at: number, length: number) => Promise.resolve(load(at, length)),
     store: (bytes: Uint8Array) => void stored.push(bytes),
   };
   const index: MountedFile = pager.database.create("shm", mapped);
@@ -159,9 +160,10 @@ Deno.test("MountedDatabase: recovery cannot see a commit frame whose page has no
   await pager.writeFrame(0, 3, pageCount, pageOf(1));
   await wal.write(32 + FRAME_BYTES, new Uint8Array(24).fill(7), PAGER);
   const bytes = Buffer.from(await wal.read(0, wal.size));
-  deepStrictEqual([bytes.readUInt32BE(36), bytes.readUInt32BE(36 + FRAME_BYTES)], [pageCount, 0]);
-  deepStrictEqual(await wal.read(38 + FRAME_BYTES, 4), Uint8Array.of(0, 0, 7, 7));
-  deepStrictEqual(await wal.read(44 + FRAME_BYTES, 12), new Uint8Array(12).fill(7));
+  deepStrictEqual(bytes.subarray(40, 48), WAL_HEADER.subarray(16, 24));
+  strictEqual(bytes.toString("hex", 32 + FRAME_BYTES), "07".repeat(8) + "00".repeat(8) + "07".repeat(8));
+  deepStrictEqual(await wal.read(46 + FRAME_BYTES, 4), Uint8Array.of(0, 0, 7, 7));
+  deepStrictEqual(await wal.read(48 + FRAME_BYTES, 8), new Uint8Array(8).fill(7));
 });
 
 Deno.test("MountedDatabase: only the holder of the write lock changes the WAL", async () => {
@@ -182,14 +184,13 @@ Deno.test("MountedDatabase: only the holder of the write lock changes the WAL", 
 });
 
 Deno.test("MountedDatabase: the WAL index is rebuilt if a writer leaves without adding its commit", async () => {
-  let header: Uint8Array | undefined;
-  const { pager, index, stored, pageCount } = await withSharedWal(() => header);
-  const withFrames = (count: number) => new Uint8Array(Uint32Array.of(0, 0, 0, 0, count).buffer);
-  await index.write(0, withFrames(3), PAGER);
-  for (const [frame, loaded] of [withFrames(1), undefined, new Uint8Array(0), withFrames(3)].entries()) {
-    header = loaded;
+  let mapped: Uint8Array | undefined;
+  const { pager, index, stored } = await withSharedWal((at, length) => mapped?.subarray(at, at + length));
+  await index.write(0, sampleIndex(3), PAGER);
+  for (const [frame, loaded] of [sampleIndex(1), undefined, new Uint8Array(0), sampleIndex(3)].entries()) {
+    mapped = loaded;
     lock(index, 120, "write");
-    await pager.writeFrame(frame, 3, pageCount, pageOf(frame));
+    await pager.writeFrame(frame, 2, 2, pageOf(frame));
     await lock(index, 120, "unlock");
     strictEqual(stored.length, frame === 3 ? 1 : 0);
   }

@@ -12,13 +12,19 @@ import type { RejectedPages } from "./rejected_pages.ts";
 import type { PageTransaction, RemoteDatabase } from "./remote_database.ts";
 import { NotPermitted, SideFile } from "./side_file.ts";
 import { uint32At } from "./sqlite_format/file_bytes.ts";
+import { WalCommits } from "./sqlite_format/wal_commits.ts";
 import {
+  checksumBefore,
   FRAME_HEADER_BYTES,
   FrameHeader,
   sealFrame,
   WAL_HEADER_BYTES,
   WalHeader,
+  WalLayout,
 } from "./sqlite_format/wal_format.ts";
+import type { WalEnd } from "./wal_index_file.ts";
+
+export const EMPTY_WAL: WalEnd = { frameCount: 0, page: 0, pageCount: 0 };
 
 /** Sealing yields after this many frames, so that a large WAL does not delay the lease's renewal. */
 const FRAMES_PER_TURN = 256;
@@ -27,13 +33,13 @@ const FRAMES_PER_TURN = 256;
 export interface WalUsers {
   /** The lock of the one that may write. A connection can also commit without locks. */
   writer(): RangeLock | undefined;
-  noteCommit(frameCount: number): void;
+  noteWrite(): void;
+  noteCommit(): void;
 }
 
 /**
- * A write-ahead log. The commit point is the write that completes a commit frame. Later calls are too late:
- * SQLite ignores an error from unlocking, and may never sync. A valid checksum cannot be required either,
- * because SQLite writes some checksums later, and old versions omit some.
+ * A write-ahead log. The commit point is the write that `WalCommits` finds. Later calls are too late: SQLite ignores
+ * an error from unlocking, and may never sync.
  *
  * Frames are counted from 0.
  */
@@ -42,10 +48,12 @@ export class WalFile extends SideFile {
   readonly #database: DatabaseFile;
   readonly #rejected: RejectedPages;
   readonly #users: WalUsers;
-  /** How many frames the cluster has, and how many of those are known to have valid checksums. */
-  #committed = 0;
+  /** Its committed frames are the ones that the cluster has. */
+  #commits: WalCommits;
+  #end: WalEnd = EMPTY_WAL;
+  /** How many of the committed frames are known to have valid checksums. */
   #sealed = 0;
-  /** The page in each frame after the committed ones. */
+  /** The page that each frame after the committed ones names. */
   #pending: PageNumber[] = [];
   /** The pages that a checkpoint must still copy. */
   readonly #uncopied = new PageSet();
@@ -65,6 +73,11 @@ export class WalFile extends SideFile {
     this.#database = database;
     this.#rejected = rejected;
     this.#users = users;
+    this.#commits = new WalCommits(new WalLayout(remote.pageSize), 0);
+  }
+
+  get end(): WalEnd {
+    return this.#end;
   }
 
   get hasCommits(): boolean {
@@ -94,17 +107,11 @@ export class WalFile extends SideFile {
   override write(at: number, bytes: Uint8Array, origin: Origin): MaybePromise<void> {
     this.#admit(origin);
     if (this.#isRemoved) throw new NotPermitted("it was deleted while in use; reopen the database");
-    if (at < WAL_HEADER_BYTES) return this.#writeHeader(at, bytes);
-    const frame = this.#frameAt(at);
-    const end = at + bytes.length;
-    if (end > this.#startOf(frame + 1) || frame > this.#committed + this.#pending.length) throw notSqlite();
-    if (frame < this.#committed) {
-      // SQLite is adding a checksum, which `#seal` does when it is needed.
-      if (end <= this.#startOf(frame) + FRAME_HEADER_BYTES) return;
-      throw this.#diverged();
-    }
-    this.storage.writeAt(bytes, at);
-    if (end === this.#startOf(frame + 1)) return this.#complete(frame, origin);
+    if (this.#users.writer() === undefined && !this.#isInSequence(at, bytes.length)) throw notSqlite();
+    this.#users.noteWrite();
+    const [first, second] = this.#commits.layout.pieces(at, at + bytes.length);
+    if (second !== undefined) return this.#writeFrames(at, bytes.slice(), origin);
+    if (first !== undefined) return this.#writeInFrame(at, bytes, origin);
   }
 
   override truncate(size: number, origin: Origin): void {
@@ -112,7 +119,8 @@ export class WalFile extends SideFile {
     if (size < this.#startOf(this.#committed)) this.#restart();
     this.storage.truncate(size);
     // A transaction whose frames were cut off must not commit.
-    if (size < this.#startOf(this.#committed + this.#pending.length)) this.#pending = [];
+    this.#commits.noteTruncation(size);
+    this.#pending.splice(Math.max(0, this.#frameAt(size) - this.#committed));
   }
 
   removing(origin: Origin): void {
@@ -121,16 +129,23 @@ export class WalFile extends SideFile {
     this.#isRemoved = true;
   }
 
-  get #frameBytes(): number {
-    return FRAME_HEADER_BYTES + this.#remote.pageSize;
+  get #committed(): number {
+    return this.#commits.count;
   }
 
   #frameAt(offset: number): number {
-    return Math.floor((offset - WAL_HEADER_BYTES) / this.#frameBytes);
+    return this.#commits.layout.frameAt(offset);
   }
 
   #startOf(frame: number): number {
-    return WAL_HEADER_BYTES + frame * this.#frameBytes;
+    return this.#commits.layout.startOf(frame);
+  }
+
+  /** Without a lock, only the shape of its writes tells SQLite from a program that copies another WAL here. */
+  #isInSequence(at: number, length: number): boolean {
+    if (at < WAL_HEADER_BYTES) return at === 0 && length === WAL_HEADER_BYTES;
+    const frame = this.#frameAt(at);
+    return at + length <= this.#startOf(frame + 1) && frame <= this.#committed + this.#pending.length;
   }
 
   #admit(origin: Origin): void {
@@ -145,24 +160,62 @@ export class WalFile extends SideFile {
   }
 
   /**
-   * Clears the commit mark of every frame that the cluster lacks. Such a frame can be valid before its page is
-   * written, because a restarted WAL keeps its old bytes.
+   * Clears the salt of every frame that the cluster lacks. Such a frame can be valid before its page is written,
+   * because a restarted WAL keeps its old bytes. The writer reads the other fields when it adds the checksums.
    */
   #withoutLaterCommits(at: number, length: number): Uint8Array {
     const bytes = this.stored(at, length);
-    const first = Math.max(this.#committed, this.#frameAt(at));
-    for (let start = this.#startOf(first) - at; start < bytes.length; start += this.#frameBytes) {
-      bytes.fill(0, Math.max(0, start + FrameHeader.pageCount), Math.max(0, start + FrameHeader.salt));
+    for (
+      let frame = Math.max(this.#committed, this.#frameAt(at));
+      this.#startOf(frame) < at + bytes.length;
+      frame++
+    ) {
+      const start = this.#startOf(frame) - at;
+      bytes.fill(0, Math.max(0, start + FrameHeader.salt), Math.max(0, start + FrameHeader.checksum));
     }
     return bytes;
   }
 
+  async #writeFrames(at: number, bytes: Uint8Array, origin: Origin): Promise<void> {
+    for (let start = at, end; start < at + bytes.length; start = end) {
+      end = this.#startOf(this.#frameAt(start) + 1);
+      await this.#writeInFrame(start, bytes.subarray(start - at, end - at), origin);
+    }
+  }
+
+  #writeInFrame(at: number, bytes: Uint8Array, origin: Origin): MaybePromise<void> {
+    if (at < WAL_HEADER_BYTES) return this.#writeHeader(at, bytes);
+    const frame = this.#frameAt(at);
+    const change = this.#commits.changeOf(this.storage, at, bytes);
+    if (change === "nothing") return;
+    if (change === "content") throw this.#diverged();
+    this.storage.writeAt(bytes, at);
+    this.#sealed = Math.min(this.#sealed, frame);
+    let page: PageNumber = 0;
+    if (change === undefined && at < this.#startOf(frame) + FrameHeader.pageCount) {
+      page = this.#pending[frame - this.#committed] = this.#fieldOf(frame, FrameHeader.page);
+    }
+    const last = this.#commits.noteWrite(this.storage, at, at + bytes.length, origin.handle);
+    if (last !== undefined) return this.#commitAll(last, origin);
+    // A reader with an older snapshot still reads this page from the database file.
+    if (page > 0) return this.#database.keep(page);
+  }
+
+  #fieldOf(frame: number, offset: number): number {
+    return uint32At(this.stored(this.#startOf(frame) + offset, 4), 0);
+  }
+
   #writeHeader(at: number, bytes: Uint8Array): void {
-    if (at !== 0 || bytes.length !== WAL_HEADER_BYTES) throw notSqlite();
-    if (uint32At(bytes, WalHeader.pageSize) !== this.#remote.pageSize) throw notSqlite();
-    if (!this.#uncopied.isEmpty) throw this.#diverged();
+    const namesPageSize = at <= WalHeader.pageSize && at + bytes.length >= WalHeader.pageSize + 4;
+    if (namesPageSize && uint32At(bytes, WalHeader.pageSize - at) !== this.#remote.pageSize) {
+      throw notSqlite();
+    }
+    if (!this.#uncopied.isEmpty) {
+      if (Buffer.compare(bytes, this.stored(at, bytes.length)) === 0) return;
+      throw this.#diverged();
+    }
     this.#restart();
-    this.storage.writeAt(bytes, 0);
+    this.storage.writeAt(bytes, at);
   }
 
   #restart(): void {
@@ -172,30 +225,31 @@ export class WalFile extends SideFile {
       );
     }
     if (this.hasCommits) this.#database.settle();
-    this.#committed = 0;
+    this.#commits = new WalCommits(new WalLayout(this.#remote.pageSize), 0, this.#commits);
+    this.#end = EMPTY_WAL;
     this.#sealed = 0;
     this.#newest = undefined;
     this.#pending = [];
   }
 
-  #complete(frame: number, origin: Origin): MaybePromise<void> {
-    const header = this.stored(this.#startOf(frame), FrameHeader.salt);
-    const page = uint32At(header, FrameHeader.page);
-    const pageCount = uint32At(header, FrameHeader.pageCount);
-    if (page === 0) throw notSqlite();
-    this.#pending[frame - this.#committed] = page;
-    // A reader with an older snapshot still reads this page from the database file.
-    return pageCount === 0 ? this.#database.keep(page) : this.#commit(frame, page, pageCount, origin);
+  async #commitAll(first: number, origin: Origin): Promise<void> {
+    let last: number | undefined = first;
+    for (; last !== undefined; last = this.#commits.nextValid(this.storage)) await this.#commit(last, origin);
   }
 
-  async #commit(last: number, lastPage: PageNumber, pageCount: number, origin: Origin): Promise<void> {
+  async #commit(last: number, origin: Origin): Promise<void> {
     assert(!this.#isCommitting, "Two system calls wait for the same transaction");
     const countBefore = this.#remote.pageCount;
+    const lastPage = this.#fieldOf(last, FrameHeader.page);
+    const pageCount = this.#fieldOf(last, FrameHeader.pageCount);
     const transaction = this.#transaction(last, pageCount);
     this.#isCommitting = true;
     try {
+      if (transaction.pageNumbers[0] === 0) throw notSqlite();
       this.#rejected.checkWalCommit(transaction.pageNumbers, origin.handle!);
-      await this.#database.keep(lastPage);
+      for (const page of transaction.pageNumbers) {
+        if (!this.#database.isLocal(page)) await this.#database.keep(page);
+      }
       for (let page = pageCount + 1; page <= countBefore; page++) await this.#database.keep(page);
       if (!this.#isPadding(transaction, lastPage)) {
         assert(
@@ -207,6 +261,7 @@ export class WalFile extends SideFile {
       }
     } catch (error) {
       // A later write to this frame's page must not commit it.
+      this.#commits.reject(last);
       this.storage.writeAt(new Uint8Array(FRAME_HEADER_BYTES), this.#startOf(last));
       throw error;
     } finally {
@@ -214,10 +269,11 @@ export class WalFile extends SideFile {
     }
     for (const page of transaction.pageNumbers) this.#uncopied.add(page);
     for (let page = pageCount + 1; page <= countBefore; page++) this.#uncopied.delete(page);
-    this.#committed = last + 1;
-    this.#pending = [];
+    this.#pending.splice(0, last + 1 - this.#committed);
+    this.#commits.accept(last);
+    this.#end = { frameCount: last + 1, page: lastPage, pageCount };
     this.#rejected.noteCommit(transaction.pageNumbers);
-    this.#users.noteCommit(this.#committed);
+    this.#users.noteCommit();
   }
 
   /** Selects the newest version of each page. Frames after `last` were rolled back. */
@@ -249,12 +305,9 @@ export class WalFile extends SideFile {
   async #seal(): Promise<void> {
     while (this.#sealed < this.#committed) {
       const start = this.#startOf(this.#sealed);
-      const frame = this.stored(start, this.#frameBytes);
-      const header = this.stored(0, WAL_HEADER_BYTES);
-      const previous = this.#sealed === 0
-        ? header
-        : this.stored(start - this.#frameBytes, FRAME_HEADER_BYTES);
-      sealFrame(frame, header, previous.subarray(-8));
+      const { layout } = this.#commits;
+      const frame = this.stored(start, layout.frameBytes);
+      sealFrame(frame, this.stored(0, WAL_HEADER_BYTES), checksumBefore(this.storage, layout, this.#sealed));
       this.storage.writeAt(frame.subarray(0, FRAME_HEADER_BYTES), start);
       if (++this.#sealed % FRAMES_PER_TURN === 0) await sleep(this.#remote.lease.ports.clock, 0);
     }

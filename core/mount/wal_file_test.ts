@@ -8,10 +8,12 @@ import {
   type MountedPager,
   PAGE_BYTES,
   PAGER,
+  sampleIndex,
   WAL_HEADER,
 } from "../../tests/support/mounted_pager.ts";
 import { SHARED_LOCK } from "./database_locks.ts";
 import type { MountedFile } from "./side_file.ts";
+import { numberAt, pageNumberOffset } from "./sqlite_format/wal_index_format.ts";
 
 const pageOf = (byte: number) => new Uint8Array(PAGE_BYTES).fill(byte);
 
@@ -69,7 +71,7 @@ Deno.test("WalFile: commits each page's newest frame, without rolled-back frames
   await wal.write(56, pageOf(2), PAGER);
   cluster.fail("commit", "database_full");
   await rejects(pager.writeFrame(3, 5, pageCount, pageOf(3)));
-  deepStrictEqual(await wal.read(32 + 3 * FRAME_BYTES, 8), new Uint8Array(8));
+  deepStrictEqual(await wal.read(32 + 3 * FRAME_BYTES, 24), new Uint8Array(24));
   cluster.hooks.commit = () => throws(() => wal.truncate(0, PAGER), /no checkpoint has copied/);
   await pager.writeFrame(3, 6, pageCount, pageOf(3));
   await pager.writeFrame(4, 6, pageCount, pageOf(3));
@@ -85,11 +87,13 @@ Deno.test("WalFile: commits each page's newest frame, without rolled-back frames
   deepStrictEqual(cluster.file, pager.committed);
 });
 
-Deno.test("WalFile: overwriting a committed transaction ends the mount", async () => {
-  for (const [at, bytes] of [[0, WAL_HEADER], [56, pageOf(1)]] as const) {
+Deno.test("WalFile: overwriting a committed transaction ends the mount, unless its content stays", async () => {
+  const otherHeader = WAL_HEADER.map((byte, at) => at === 16 ? 9 : byte);
+  for (const [at, bytes] of [[0, otherHeader], [32, Uint8Array.of(0, 0, 0, 99)], [56, pageOf(1)]] as const) {
     const { pager, wal } = await withEmptyWal();
     await pager.run("DELETE FROM t");
-    await wal.write(32, new Uint8Array(24), PAGER);
+    await wal.write(0, await wal.read(0, wal.size), PAGER);
+    await wal.write(40, new Uint8Array(16), PAGER);
     strictEqual(await recoveredCount(pager), 0);
     throws(() => wal.write(at, bytes, PAGER), /tried to overwrite/);
     throws(() => pager.database.remote.lease.check(), /tried to overwrite/);
@@ -97,15 +101,67 @@ Deno.test("WalFile: overwriting a committed transaction ends the mount", async (
 });
 
 Deno.test("WalFile: rejects writes that it cannot follow, and a transaction whose frames were cut off", async () => {
-  const { pager, wal, pageCount } = await withEmptyWal();
-  throws(() => wal.write(0, WAL_HEADER.subarray(0, 24), PAGER), /sequence of frames/);
-  throws(() => wal.write(8, WAL_HEADER, PAGER), /sequence of frames/);
+  const { cluster, pager, wal, pageCount } = await withEmptyWal();
+  const { version } = cluster;
   throws(() => wal.write(0, new Uint8Array(32), PAGER), /sequence of frames/);
-  throws(() => wal.write(32, new Uint8Array(FRAME_BYTES + 1), PAGER), /sequence of frames/);
   await rejects(pager.writeFrame(0, 0, pageCount, pageOf(1)), /sequence of frames/);
   await pager.writeFrame(0, 5, 0, pageOf(1));
   await wal.truncate(40, PAGER);
-  await rejects(pager.writeFrame(1, 6, pageCount, pageOf(1)), /sequence of frames/);
+  await pager.writeFrame(1, 6, pageCount, pageOf(1));
+  strictEqual(cluster.version, version);
+
+  // A program without locks must write as SQLite does, so that it cannot copy another WAL here.
+  lock(pager.database, SHARED_LOCK, "unlock");
+  throws(() => wal.write(0, WAL_HEADER.subarray(0, 24), PAGER), /sequence of frames/);
+  throws(() => wal.write(8, WAL_HEADER, PAGER), /sequence of frames/);
+  throws(() => wal.write(32, new Uint8Array(FRAME_BYTES + 1), PAGER), /sequence of frames/);
+  await rejects(pager.writeFrame(3, 6, pageCount, pageOf(1)), /sequence of frames/);
+});
+
+Deno.test("WalFile: a page does not commit under the header of a writer that was killed", async () => {
+  const { cluster, pager, wal, pageCount } = await withEmptyWal();
+  const { version } = cluster;
+  await pager.writeFrame(0, 5, pageCount, new Uint8Array(0));
+  await wal.write(56, pageOf(1), { ...PAGER, handle: 2 });
+  strictEqual(cluster.version, version);
+});
+
+Deno.test("WalIndexFile: an unlock fails if SQLite's index has a commit that the mount did not recognize", async () => {
+  async function unlock(index: Uint8Array, frames: readonly (readonly [page: number, pageCount: number])[]) {
+    const { pager } = await withEmptyWal();
+    let isInvalidated = false;
+    const shm: MountedFile = pager.database.create("shm", {
+      load: (at, length) => Promise.resolve(index.subarray(at, at + length)),
+      store: () => void (isInvalidated = true),
+    });
+    lock(shm, 120, "write");
+    for (const [frame, [page, pageCount]] of frames.entries()) {
+      await pager.writeFrame(frame, page, pageCount, pageOf(frame));
+    }
+    await lock(shm, 120, "unlock");
+    return isInvalidated;
+  }
+  const [one, two] = [sampleIndex(1), sampleIndex(2)];
+  strictEqual(await unlock(two, [[2, 2], [2, 2]]), false);
+  strictEqual(await unlock(one, [[2, 2], [2, 0]]), false);
+  strictEqual(await unlock(one, [[2, 2], [2, 2]]), true);
+  await rejects(unlock(two, [[2, 2], [2, 0]]), /committed 2 WAL frames, but the mount recognized 1/);
+  await rejects(unlock(one, [[2, 0]]), /committed 1 WAL frames, but the mount recognized 0/);
+  await rejects(unlock(one, [[1, 2]]), /ends with page 2 of 2, but the mount recognized page 1 of 2/);
+  await rejects(unlock(one, [[2, 3]]), /recognized page 2 of 3/);
+  for (const at of [[8], [56], [8, 56]]) {
+    strictEqual(await unlock(two.map((byte, offset) => at.includes(offset) ? ~byte : byte), [[2, 2]]), true);
+  }
+  // The page numbers continue in a second block.
+  for (const count of [4_062, 4_063]) {
+    const index = sampleIndex(count);
+    deepStrictEqual(
+      [count - 1, count].map((frame) =>
+        numberAt(Uint8Array.from([...index, 0, 0, 0, 0]), Math.min(index.length, pageNumberOffset(frame)))
+      ),
+      [2, 0],
+    );
+  }
 });
 
 Deno.test("MountedDatabase: next to a WAL, only a checkpoint may write", async () => {

@@ -1,11 +1,11 @@
 import type { Metric } from "../service/cluster.ts";
-import type { MountReport, MountStatus } from "../service/mounts.ts";
+import type { MountStatus } from "../service/mounts.ts";
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number | undefined];
 
 /** Returns the metrics of the mounted databases, which only the leader knows. */
 export function mountMetrics(mounts: readonly MountStatus[]): Metric[] {
-  const reports = (field: keyof MountReport): Sample[] =>
+  const reports = (field: "position" | "setAside"): Sample[] =>
     mounts.flatMap(({ database, standbys = [], ...owner }) => [
       [{ database, role: "owner", mount: owner.holder }, owner[field]] as const,
       ...standbys.map((each) => [{ database, role: "standby", mount: each.holder }, each[field]] as const),

@@ -58,6 +58,8 @@ export interface MountReport {
   readonly position?: number | undefined;
   /** The number of local files that the mount has set aside. */
   readonly setAside?: number | undefined;
+  /** The paths of some unnamed databases whose commits cannot wait for the cluster. */
+  readonly unprotected?: readonly string[] | undefined;
 }
 
 export interface MountRequest extends MountReport, WithCredential {

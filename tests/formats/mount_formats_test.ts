@@ -104,6 +104,16 @@ Deno.test("the formats of a named database's mode match v13/mount_access.json", 
   }
 });
 
+Deno.test("the report of unprotected databases matches v15/mount_report.json", async () => {
+  const renew = (unprotected: unknown) =>
+    exchange("renew", encodeMessage({ owner: OWNED.owner, ...REPORT, unprotected, timeoutMs: 900 })[0]!);
+  const golden = new URL("v15/mount_report.json", import.meta.url);
+  deepEqual(await renew(["a.db", "b/c.db"]), JSON.parse(Deno.readTextFileSync(golden)));
+  for (const wrong of ["a.db", [1], ["x".repeat(5_000)], Array(11).fill("a.db")]) {
+    equal((await renew(wrong)).status, 400);
+  }
+});
+
 Deno.test("a malformed mount call is rejected", async () => {
   const valid = encodeMessage({ ...OWNED, timeoutMs: 900 })[0]!;
   for (

@@ -36,8 +36,9 @@ export class ShellConnection implements Connection {
   readonly #input: WritableStreamDefaultWriter<Uint8Array>;
   readonly #output: ReadableStreamDefaultReader<string>;
 
-  constructor(path: string) {
-    const args = ["-c", 'exec sqlite3 -batch -init /dev/null "$0" 2>&1', path];
+  /** @param shell a program that takes the path, and behaves like the sqlite3 shell */
+  constructor(path: string, shell = ["sqlite3", "-batch", "-init", "/dev/null"]) {
+    const args = ["-c", 'exec "$@" 2>&1', "sh", ...shell, path];
     this.#child = new Deno.Command("sh", { args, stdin: "piped", stdout: "piped" }).spawn();
     this.#input = this.#child.stdin.getWriter();
     this.#output = this.#child.stdout.pipeThrough(new TextDecoderStream()).getReader();

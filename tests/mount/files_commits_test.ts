@@ -1,7 +1,6 @@
 /** The commits of SQLite databases that no `--replicate` names, with an old and a new SQLite on a real mount. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { Buffer } from "node:buffer";
-import { DatabaseSync } from "node:sqlite";
+import { existsSync } from "node:fs";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import {
   type Connection,
@@ -12,6 +11,7 @@ import {
   sqlite,
 } from "./connections.ts";
 import { lacksFuse, MountProcess, walraft } from "./mount_process.ts";
+import { resume, storedFiles } from "./stored_files.ts";
 
 const ignore = await lacksFuse();
 
@@ -48,29 +48,13 @@ async function create(
 }
 
 /** Returns what SQLite finds in the cluster's files, as after a crash of the owner. */
-async function recovered({ cluster, database }: MountProcess, name: string) {
-  const directory = Deno.makeTempDirSync({ dir: cluster.directory });
-  const response = await fetch(`${cluster.nodes[0]!.url}/v1/databases/${database}/backup`);
-  Deno.writeFileSync(`${directory}/files`, await response.bytes());
-  using stored = new DatabaseSync(`${directory}/files`);
-  const files = stored.prepare("SELECT CAST(path AS TEXT) AS path, inode, size FROM files").all();
-  const chunksOf = stored.prepare("SELECT key % (1 << 28) AS number, data FROM chunks WHERE key >> 28 = ?");
-  for (const { path, inode, size } of files.filter(({ path }) => `${path}`.startsWith(name))) {
-    const bytes = Buffer.alloc(size as number);
-    for (const { number, data } of chunksOf.all(inode!)) {
-      bytes.set(data as Uint8Array, number as number * 32_768);
-    }
-    Deno.writeFileSync(`${directory}/${path}`, bytes);
-  }
+async function recovered(mount: MountProcess, name: string) {
+  const directory = await storedFiles(mount, name);
   await using connection = new NativeConnection(`${directory}/${name}`);
-  const result = await connection.run(`PRAGMA integrity_check; ${COUNT}`);
-  return [result, files.some(({ path }) => path === `before-${name}`)];
-}
-
-/** The change makes the mount try again immediately. */
-async function resume(mount: MountProcess) {
-  mount.fault = "";
-  await script(mount.directory, "chmod u+r *.db; sync .");
+  return [
+    await connection.run(`PRAGMA integrity_check; ${COUNT}`),
+    existsSync(`${directory}/before-${name}`),
+  ];
 }
 
 function start(cluster: ProcessCluster, database: string) {

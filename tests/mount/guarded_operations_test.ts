@@ -1,5 +1,5 @@
 /** How the file system passes operations to the guard of `--files`. These tests need no mount. */
-import { deepStrictEqual, ok, rejects, strictEqual, throws } from "node:assert/strict";
+import { deepStrictEqual, fail, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import type { ChangeGuard } from "../../core/mount/directory/change_guard.ts";
 import { Rejection } from "../../core/mount/directory/errors.ts";
@@ -25,7 +25,7 @@ async function fixture(guard: Partial<ChangeGuard>) {
   const log: string[] = [];
   const guarded = new GuardedOperations(
     guard as ChangeGuard,
-    { isReplicated: ({ name }) => name === "app.db" },
+    { isReplicated: ({ name }) => name === "app.db", mapped: () => fail("No WAL index is open") },
     (message) => log.push(message),
   );
   return {

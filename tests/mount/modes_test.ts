@@ -1,10 +1,11 @@
 /** Every combination of SQLite's modes on a real mount, with rejected commits and lost messages. */
 import { ok, rejects, strictEqual } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
 import { type Connection, insertRows, NativeConnection, ShellConnection, sqlite } from "./connections.ts";
 import { lacksFuse, MountProcess } from "./mount_process.ts";
 
-const ignore = await lacksFuse();
+const ignore = await lacksFuse() || APSW_PYTHON === undefined;
 const SUMMARY = "SELECT count(*), coalesce(sum(x), 0) FROM t";
 
 /** Runs small and spilled transactions, and compares both sides with the acknowledged ones. */
@@ -39,8 +40,9 @@ Deno.test(
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
     await using mount = await MountProcess.start(cluster, "modes", { isFaulty: true });
     await sqlite(mount.file, "CREATE TABLE t (x, pad)");
-    for (const Sqlite of [ShellConnection, NativeConnection]) {
-      for (const journal of ["delete", "truncate", "persist", "wal", "memory", "off"]) {
+    for (const Sqlite of [ShellConnection, NativeConnection, ApswConnection]) {
+      const others = Sqlite === ApswConnection ? [] : ["truncate", "persist", "memory", "off"];
+      for (const journal of ["delete", "wal", ...others]) {
         for (const locking of ["normal", "exclusive"]) {
           for (const synchronous of ["off", "normal", "full", "extra"]) {
             await t.step(

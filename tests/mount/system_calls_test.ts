@@ -8,13 +8,14 @@ import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { isMissing } from "../support/installed_program.ts";
 import { inPart, isRotating, rotating, rotatingSeeds } from "../support/rotation.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
+import { APSW_PYTHON } from "./apsw.ts";
 import { type Mode, scenarios } from "./faults/scenarios.ts";
 import { type Fault, Search } from "./faults/search.ts";
 import { Workers } from "./faults/workers.ts";
 import { lacksFuse } from "./mount_process.ts";
 
-/** The system's Python uses the system's SQLite, and conda-forge's has a recent one. */
-const PYTHONS = { old: "/usr/bin/python3", new: "python3.13" };
+/** The system's Python uses the system's SQLite, and APSW has the newest one. */
+const PYTHONS = { old: "/usr/bin/python3", new: APSW_PYTHON! };
 const JOURNALS = ["wal", "delete", "truncate", "persist"] as const;
 const ACCESSES = ["alone", "shared", "exclusive"] as const;
 const KINDS = ["kill", "fail"] as const;
@@ -30,10 +31,7 @@ const [SEED] = isRotating ? rotatingSeeds("mount faults", [], 1) : [Number(Deno.
 const ignore = await lacksFuse() ||
   await isMissing("strace", { command: "apt-get install strace", version: /^strace/ }) ||
   await isMissing(PYTHONS.old, { command: "apt-get install python3", version: /^Python 3/ }) ||
-  await isMissing(PYTHONS.new, {
-    command: "micromamba install -c conda-forge python=3.13",
-    version: /^Python 3/,
-  });
+  APSW_PYTHON === undefined;
 
 async function search(python: string, mode: Mode, kind: Fault["kind"], part: number, random: SeededRandom) {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);

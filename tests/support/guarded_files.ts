@@ -16,6 +16,7 @@ export class GuardedFiles {
   /** Called immediately after each change to the disk. */
   onChange = () => {};
   thread = 1;
+  handle = 1;
 
   constructor(readonly disk: MemoryDirectory, readonly guard: ChangeGuard = UNMOUNTED) {}
 
@@ -48,9 +49,7 @@ export class GuardedFiles {
     const file = this.disk.open(path, "write");
     await this.guard.write(
       this.file(path),
-      at,
-      bytes.length,
-      isMapped,
+      { at, bytes, isMapped },
       this.#work(() => file.writeAt(bytes, at)),
     );
   }
@@ -93,7 +92,7 @@ export class GuardedFiles {
       if (found === undefined) throw new DiskError(`${path} does not exist`);
       return found;
     };
-    return { identity: status().identity, path: () => path, status };
+    return { identity: status().identity, handle: this.handle, path: () => path, status };
   }
 
   /** Runs one operation. Names called `tmp` or ending in `.log` are meant to be excluded. */

@@ -44,6 +44,17 @@ export function inSqlite<T>(file: Uint8Array, work: (database: DatabaseSync, pat
   }
 }
 
+/** Returns a WAL index that SQLite wrote for this many frames, of which the last holds page 2 of 2. */
+export function sampleIndex(frameCount: number) {
+  return inSqlite(new Uint8Array(0), (database, path) => {
+    database.exec("CREATE TABLE t (x); PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0");
+    for (let count = 0; count < frameCount; count++) {
+      database.exec(`REPLACE INTO t (rowid, x) VALUES (1, ${count})`);
+    }
+    return Deno.readFileSync(`${path}-shm`);
+  }).result;
+}
+
 function changedPages(before: Uint8Array, after: Uint8Array) {
   return Array.from({ length: after.length / PAGE_BYTES }, (_, i) => i * PAGE_BYTES)
     .map((at) => ({ at, bytes: after.subarray(at, at + PAGE_BYTES) }))

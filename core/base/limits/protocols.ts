@@ -78,6 +78,8 @@ export const PROTOCOL_LIMITS = {
   mountPathsMax: 500_000,
   /** Maximum number of replicated paths that one rename or upload changes. The mount cannot renew its lease while it reads them. */
   mountChangedPathsMax: 10_000,
+  /** Maximum number of databases that `status` names because their commits cannot wait. Each renewal of the lease carries their paths. */
+  mountUnprotectedShownMax: 10,
   /** Time without a renewal after which `walraft mount` loses its databases. It outlasts an election, and bounds the time of a takeover. */
   mountLeaseMs: 10_000,
   /** Maximum number of databases per `walraft mount`, all of which are checked before the lease begins. */

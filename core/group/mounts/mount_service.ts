@@ -288,8 +288,12 @@ export class MountService implements MountOwners {
 }
 
 /** Omits other fields, and undefined ones. */
-function reportIn({ position, setAside }: MountReport): MountReport {
-  return { ...position !== undefined && { position }, ...setAside !== undefined && { setAside } };
+function reportIn({ position, setAside, unprotected }: MountReport): MountReport {
+  return {
+    ...position !== undefined && { position },
+    ...setAside !== undefined && { setAside },
+    ...unprotected !== undefined && { unprotected },
+  };
 }
 
 function databaseIn({ databases }: Lease, name: string): LeasedDatabase {

@@ -1,4 +1,5 @@
 import type { MaybePromise } from "../../base/async/maybe_promise.ts";
+import type { MappedMemory } from "../mapped_memory.ts";
 import { Rejection } from "./errors.ts";
 import type { LocalStatus } from "./ports.ts";
 import { type Path, textOfPath, TOP } from "./stored_format.ts";
@@ -7,9 +8,26 @@ import type { WorkingCopy } from "./working_copy.ts";
 /** A file that an operation names, or has open. */
 export interface GuardedFile {
   readonly identity: string;
+  /** The open file through which a write or an `fsync` arrives. */
+  readonly handle?: number | undefined;
   /** Returns undefined if the file was deleted. */
   path(): Path | undefined;
   status(): LocalStatus;
+}
+
+export interface WriteCall {
+  readonly at: number;
+  /** They are valid only until the guard returns. */
+  readonly bytes: Uint8Array;
+  /** Whether the kernel is writing back a shared mapping, so that no caller sees an error. */
+  readonly isMapped: boolean;
+}
+
+/** The locks that SQLite's connections hold on a database. */
+export interface SqliteLocks {
+  readonly isLocked: boolean;
+  /** The process that holds the exclusive lock, if any. */
+  readonly writerPid?: number | undefined;
 }
 
 /** An `fsync` of a file or a directory. */
@@ -29,14 +47,9 @@ export interface SyncCall {
 export interface ChangeGuard {
   /** Call before opening or reading a file. */
   access(file: GuardedFile, isWriting: boolean): void;
-  /** @param isMapped whether the kernel is writing back a shared mapping, so that no caller sees an error */
-  write(
-    file: GuardedFile,
-    at: number,
-    length: number,
-    isMapped: boolean,
-    work: () => void,
-  ): MaybePromise<void>;
+  /** Call with the result of each read, which it may change. */
+  amendRead(file: GuardedFile, at: number, bytes: Uint8Array): void;
+  write(file: GuardedFile, call: WriteCall, work: () => void): MaybePromise<void>;
   /** Changes attributes, which may include the size. */
   change(file: GuardedFile, size: number | undefined, work: () => void): MaybePromise<void>;
   create<T>(path: Path, isDirectory: boolean, work: () => T): MaybePromise<T>;
@@ -50,9 +63,11 @@ export interface ChangeGuard {
   /** Whether the file's changes reach the cluster. */
   replicates(file: GuardedFile): boolean;
   /** Call after each change to a file's locks. */
-  noteLocks(file: GuardedFile, isLockedBySqlite: boolean): void;
+  noteLocks(file: GuardedFile, locks: SqliteLocks): void;
   /** Call before SQLite's exclusive lock on a database is released. It must be released even if this fails. */
   endExclusiveLock(file: GuardedFile): MaybePromise<void>;
+  /** Call before the write lock in a WAL index is released. If the mount must stop, this never resolves. */
+  endWalWriteLock(file: GuardedFile, mapped: MappedMemory): MaybePromise<void>;
 }
 
 /** On a standby, only excluded files may change. The cluster's files would replace any other change. */
@@ -67,7 +82,9 @@ export class StandbyGuard implements ChangeGuard {
     if (isWriting) this.#requireExcluded(file.path(), file.status());
   }
 
-  write(file: GuardedFile, _at: number, _length: number, _isMapped: boolean, work: () => void): void {
+  amendRead(): void {}
+
+  write(file: GuardedFile, _call: WriteCall, work: () => void): void {
     this.change(file, undefined, work);
   }
 
@@ -109,6 +126,8 @@ export class StandbyGuard implements ChangeGuard {
   noteLocks(): void {}
 
   endExclusiveLock(): void {}
+
+  endWalWriteLock(): void {}
 
   #requireExcluded(path: Path | undefined, status: LocalStatus | undefined): void {
     if (path === undefined || path === TOP || status === undefined) return;

@@ -1,4 +1,5 @@
 /** Finds and formats the mounts for `walraft status`. */
+import { unprotectedAdvice } from "../../../core/base/names/unprotected_advice.ts";
 import {
   describeLag,
   describeUnnamed,
@@ -69,6 +70,7 @@ function linesOf(mount: Mount): string[] {
     ),
     ...contents === name ? [] : [`  databases: ${contents}`],
     ...unnamed.length === 0 ? [] : [`  SQLite databases among its files: ${describeUnnamed(unnamed)}`],
+    ...mount.unprotected === undefined ? [] : [`  Warning: ${unprotectedAdvice(mount.unprotected)}`],
     ...mount.atQuota ? ["  Its size quota recently rejected a commit; see walraft quota"] : [],
     ...others.map((database) => `${database} ${mounted}`),
   ];

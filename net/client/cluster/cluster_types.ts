@@ -40,6 +40,8 @@ export interface MountInfo extends MountReport {
   readonly owner: string;
   /** Present if the size quota rejected a commit in the last 5 minutes. */
   readonly atQuota?: true;
+  /** The paths of up to 10 unnamed databases whose commits cannot wait for the cluster. Absent if there are none. */
+  readonly unprotected?: readonly string[];
   /** The standbys that polled the leader in the last 10 seconds. Absent if there are none. */
   readonly standbys?: readonly (MountReport & { readonly name: string })[];
 }
@@ -290,6 +292,7 @@ function toMount(value: unknown): MountInfo {
     owner: asString(json.owner),
     ...toMountReport(json),
     ...json.at_quota === true && { atQuota: true },
+    ...json.unprotected !== undefined && { unprotected: asArray(json.unprotected).map(asString) },
     ...json.standbys !== undefined && { standbys: asArray(json.standbys).map(toStandby) },
   };
 }

@@ -1,3 +1,4 @@
+import { unprotectedAdvice } from "../../../core/base/names/unprotected_advice.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import {
   describeLag,
@@ -87,6 +88,7 @@ function MountRow({ mount, client, hasLeader }: MountRowProps) {
       <td>
         {owner ?? (hasLeader ? "Stopped" : "Unknown")}
         <SetAside count={mount.setAside} />
+        {mount.unprotected ? <div class="bad">Warning: {unprotectedAdvice(mount.unprotected)}</div> : null}
         {mount.atQuota ? <div class="bad">A size quota recently rejected a commit</div> : null}
       </td>
       <td>

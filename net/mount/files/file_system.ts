@@ -121,17 +121,15 @@ export class FileSystem {
 
   #handleContent(inode: Inode, request: Request): MaybePromise<Reply> {
     switch (request.op) {
-      case Op.read:
-        return this.#guarded.access(
-          inode,
-          false,
-          () => this.#fileOf(request).read(request.u64(8), request.u32(16)),
-        );
+      case Op.read: {
+        const [file, at, length] = [this.#fileOf(request), request.u64(8), request.u32(16)];
+        return this.#guarded.read(inode, at, () => file.read(at, length));
+      }
       case Op.write:
         return this.#write(inode, request);
       case Op.fsync:
       case Op.fsyncdir:
-        return this.#guarded.sync(inode, this.#fileOf(request), request.thread);
+        return this.#guarded.sync(inode, this.#fileOf(request), request.thread, request.u64(0));
       case Op.fallocate: {
         const origin = originOf(request, request.u64(0));
         const [file, at, length, mode] = [
@@ -221,7 +219,7 @@ export class FileSystem {
   #close(inode: Inode, isRemoved: (lock: RangeLock) => boolean, origin: Origin): MaybePromise<void> {
     const exclusive = isDatabase(inode) ? inode.name.replica.database.locks.exclusive : undefined;
     if (exclusive !== undefined && isRemoved(exclusive)) void this.#invalidate(inode.id, 0, 0);
-    return this.#guarded.changeLocks(inode, () => this.#locks.close(inode, isRemoved, origin));
+    return this.#guarded.changeLocks(inode, isRemoved, () => this.#locks.close(inode, isRemoved, origin));
   }
 
   /** The kernel copies a write into its cache first, and may keep it there even if the write fails. */
@@ -230,10 +228,9 @@ export class FileSystem {
     const file = this.#fileOf(request);
     const at = request.u64(8);
     const length = request.u32(16);
-    const write = (): MaybePromise<void> => file.write(at, request.bytes(40, length), origin);
-    const isMapped = request.isWriteback;
+    const call = { at, bytes: request.bytes(40, length), isMapped: request.isWriteback };
     return attempt(
-      () => this.#guarded.write(inode, at, length, isMapped, write),
+      () => this.#guarded.write(inode, origin.handle!, call, () => file.write(at, call.bytes, origin)),
       () => [length, 0],
       (error) => {
         if (origin.owner !== undefined) throw error;

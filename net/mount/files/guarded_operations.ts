@@ -1,9 +1,10 @@
 import { andThen, attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
-import type { ChangeGuard, GuardedFile } from "../../../core/mount/directory/change_guard.ts";
+import type { ChangeGuard, GuardedFile, WriteCall } from "../../../core/mount/directory/change_guard.ts";
 import { Rejection, type RejectionReason } from "../../../core/mount/directory/errors.ts";
 import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
 import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
 import { overlaps, type RangeLock } from "../../../core/mount/range_locks.ts";
+import { WRITE_LOCK } from "../../../core/mount/sqlite_format/wal_index_format.ts";
 import { localStatusOf } from "../directory/local_disk.ts";
 import { Errno, fromRaw, SystemError } from "../system/libc.ts";
 import type { Inode, OpenFile } from "./inode.ts";
@@ -31,14 +32,14 @@ const ERRNO: Readonly<Record<RejectionReason, number>> = {
  */
 export class GuardedOperations {
   readonly #guard: ChangeGuard | undefined;
-  readonly #names: Pick<Namespace, "isReplicated">;
+  readonly #names: Pick<Namespace, "isReplicated" | "mapped">;
   readonly #report: (message: string) => void;
   readonly #synced = new WeakSet<OpenFile>();
   readonly #checkedForVolume = new WeakSet<OpenFile>();
 
   constructor(
     guard: ChangeGuard | undefined,
-    names: Pick<Namespace, "isReplicated">,
+    names: Pick<Namespace, "isReplicated" | "mapped">,
     report: (message: string) => void,
   ) {
     this.#guard = guard;
@@ -50,14 +51,15 @@ export class GuardedOperations {
     return andThen(this.#onFile(inode, () => {}, (guard, file) => guard.access(file, isWriting)), work);
   }
 
-  write(
-    inode: Inode,
-    at: number,
-    length: number,
-    isMapped: boolean,
-    work: () => MaybePromise<void>,
-  ): MaybePromise<void> {
-    return this.#onFile(inode, work, (guard, file) => guard.write(file, at, length, isMapped, work));
+  read(inode: Inode, at: number, work: () => MaybePromise<Uint8Array>): MaybePromise<Uint8Array> {
+    return andThen(this.access(inode, false, work), (bytes) => {
+      if (inode instanceof LocalInode) this.#guard?.amendRead(fileOf(inode), at, bytes);
+      return bytes;
+    });
+  }
+
+  write(inode: Inode, handle: number, call: WriteCall, work: () => MaybePromise<void>): MaybePromise<void> {
+    return this.#onFile(inode, work, (guard, file) => guard.write({ ...file, handle }, call, work));
   }
 
   change(inode: Inode, size: number | undefined, work: () => MaybePromise<void>): MaybePromise<void> {
@@ -73,22 +75,24 @@ export class GuardedOperations {
   }
 
   /** A named database's fsync can follow its commit point, so it never waits or fails. */
-  sync(inode: Inode, opened: OpenFile, thread: number): MaybePromise<void> {
+  sync(inode: Inode, opened: OpenFile, thread: number, handle?: number): MaybePromise<void> {
     return this.#onFile(inode, () => opened.sync(), (guard, file) => {
       const isFirst = !this.#synced.has(opened);
       this.#synced.add(opened);
-      return Promise.all([guard.sync({ file, thread, isFirst }), opened.sync()]).then(() => {});
+      return Promise.all([guard.sync({ file: { ...file, handle }, thread, isFirst }), opened.sync()]).then(
+        () => {},
+      );
     });
   }
 
   /** Sets or releases a lock. If SQLite thereby ends a commit that fails, it still loses the lock. */
   lock<T>(inode: Inode, lock: RangeLock, work: () => MaybePromise<T>): MaybePromise<T> {
-    const endsExclusive = lock.type !== "write" &&
-      inode.locks.some((held) =>
-        isSqliteLock(held) && held.type === "write" && held.owner === lock.owner && overlaps(held, lock)
-      );
-    const change = (): MaybePromise<T> => this.changeLocks(inode, work);
-    if (!endsExclusive) return change();
+    const isRemoved = (held: RangeLock): boolean =>
+      lock.type !== "write" && held.owner === lock.owner && overlaps(held, lock);
+    const change = (): MaybePromise<T> => this.changeLocks(inode, isRemoved, work);
+    if (!inode.locks.some((held) => isSqliteLock(held) && held.type === "write" && isRemoved(held))) {
+      return change();
+    }
     return attempt(
       () => this.#onFile(inode, () => {}, (guard, file) => guard.endExclusiveLock(file)),
       change,
@@ -110,10 +114,24 @@ export class GuardedOperations {
     return this.#onFile(inode, () => {}, (guard, file) => guard.close(file));
   }
 
-  /** Runs work that may change a file's locks. */
-  changeLocks<T>(inode: Inode, work: () => MaybePromise<T>): MaybePromise<T> {
-    return andThen(work(), (result) => {
-      if (inode instanceof LocalInode) this.#guard?.noteLocks(fileOf(inode), inode.locks.some(isSqliteLock));
+  /** Runs work that may change a file's locks, and removes or downgrades the given ones. */
+  changeLocks<T>(
+    inode: Inode,
+    isRemoved: (lock: RangeLock) => boolean,
+    work: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const guard = this.#guard;
+    if (guard === undefined || !(inode instanceof LocalInode)) return work();
+    const [file, { locks }] = [fileOf(inode), inode];
+    const walWriter = locks.writerAt(WRITE_LOCK);
+    const checked = walWriter && isRemoved(walWriter)
+      ? guard.endWalWriteLock(file, this.#names.mapped(inode))
+      : undefined;
+    return andThen(andThen(checked, work), (result) => {
+      guard.noteLocks(file, {
+        isLocked: locks.some(isSqliteLock),
+        writerPid: locks.writerAt(SHARED_LOCK)?.pid,
+      });
       return result;
     });
   }

@@ -1,6 +1,7 @@
 import { basename } from "node:path";
 import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { PRIVATE } from "../../../core/mount/directory/exclusions.ts";
+import type { MappedMemory } from "../../../core/mount/mapped_memory.ts";
 import { SIDES } from "../../../core/mount/mounted_database.ts";
 import type { Origin } from "../../../core/mount/origin.ts";
 import { NotPermitted } from "../../../core/mount/side_file.ts";
@@ -77,6 +78,10 @@ export class Namespace {
     if (inode instanceof ReplicatedInode) return inode.name.replica.access.fileSystem();
     const local = inode?.links.length ? inode : this.#local.root;
     return local.use((file) => file.fileSystem());
+  }
+
+  mapped(inode: Inode): MappedMemory {
+    return this.#channel.mapped(inode.id);
   }
 
   /** Whether the name belongs to a named database or one of its side files. */

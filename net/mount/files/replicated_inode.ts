@@ -211,13 +211,13 @@ export class ReplicatedInode implements Inode, OpenFile {
     if (this.name.inode !== this && this.#file instanceof SideFile) this.#file.storage.close();
   }
 
-  /** A lock is released even if this work fails, and the next connection could then miss a commit. */
+  /** SQLite ignores an error from unlocking, and would report a commit that the cluster or the next connection lacks. */
   #orStop(work: () => MaybePromise<void>): MaybePromise<void> {
     return attempt(work, () => {}, (cause) => {
       const error = new Error(`Cannot unlock ${this.name.text}, so the mount stops: ${messageOf(cause)}`, {
         cause,
       });
-      this.name.replica.database.remote.lease.end(error);
+      return this.name.replica.database.remote.lease.endWithoutReply(error);
     });
   }
 }

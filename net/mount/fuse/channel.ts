@@ -1,5 +1,5 @@
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
-import type { MappedMemory } from "../../../core/mount/wal_index_file.ts";
+import type { MappedMemory } from "../../../core/mount/mapped_memory.ts";
 import { Descriptor } from "../system/descriptor.ts";
 import { checked, Errno, errno, libc, Open, SystemError } from "../system/libc.ts";
 import { long, type Reply } from "./replies.ts";
@@ -33,7 +33,7 @@ export class Channel {
   readonly #outputWords = new Uint32Array(this.#output.buffer);
   /** Closing the second socket wakes a thread that polls the first. */
   readonly #wake = Descriptor.pair(Open.CLOEXEC);
-  /** The loads that wait for the kernel, by ID. There is at most one for each database. */
+  /** The loads that wait for the kernel, by ID. There are at most two for each database. */
   readonly #loads = new Map<number, (bytes: Uint8Array) => void>();
   #lastLoad = 0;
   #pendingCount = 0;
@@ -64,7 +64,10 @@ export class Channel {
   }
 
   mapped(inode: number): MappedMemory {
-    return { load: (length) => this.#load(inode, length), store: (bytes) => this.#store(inode, bytes) };
+    return {
+      load: (at, length) => this.#load(inode, at, length),
+      store: (bytes) => this.#store(inode, bytes),
+    };
   }
 
   /**
@@ -84,12 +87,12 @@ export class Channel {
   }
 
   /** The kernel sends the bytes as a request of their own. */
-  #load(inode: number, length: number): Promise<Uint8Array | undefined> {
+  #load(inode: number, at: number, length: number): Promise<Uint8Array | undefined> {
     const id = ++this.#lastLoad;
     const words = Uint32Array.of(
       RETRIEVAL_BYTES,
       NOTIFY_RETRIEVE,
-      ...[0, id, inode, 0, length].flatMap(long),
+      ...[0, id, inode, at, length].flatMap(long),
     );
     return new Promise((resolve) => {
       if (libc.write(this.#device.number, words, BigInt(RETRIEVAL_BYTES)) < 0) resolve(undefined);

@@ -40,6 +40,9 @@ const isAccess = (value: unknown): value is FileAccess => {
   return isText(path) && path.length <= LIMITS.mountPathBytesMax && isCounts([mode, uid, gid]) &&
     mode <= 0o777;
 };
+const isPaths = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.length <= LIMITS.mountUnprotectedShownMax &&
+  value.every((path) => isText(path) && path.length <= LIMITS.mountPathBytesMax);
 const optional = <T>(test: Test<T>) => (value: unknown): value is T | undefined =>
   value === undefined || test(value);
 
@@ -80,7 +83,7 @@ const HANDLERS: Readonly<Record<MountMethod, Handler>> = {
     return encodeMessage({ access: await node.accessMount(owner, database, access, timeoutMs) });
   },
   async renew(node, message, timeoutMs) {
-    const { owner, ...report } = pick(message, { ...OWNER, ...REPORT });
+    const { owner, ...report } = pick(message, { ...OWNER, ...REPORT, unprotected: optional(isPaths) });
     await node.renewMount(owner, timeoutMs, Object.keys(report).length > 0 ? report : undefined);
     return encodeMessage({});
   },

@@ -106,7 +106,13 @@ const OVERRIDES: {
   async cluster(client) {
     const { refusedStatements = [], mounts = [], archive, problems, ...status } = await client.node.cluster();
     const seen = refusedStatements.filter(({ database }) => client.sees(database));
-    const seenMounts = mounts.filter(({ database }) => client.sees(database));
+    const seenMounts = mounts.filter(({ database }) => client.sees(database)).map((mount) => {
+      // These are names of the mount's files, which a token for only one of its databases may not know.
+      const { unprotected: _, ...rest } = mount;
+      return mounts.every(({ holder, database }) => holder !== mount.holder || client.sees(database))
+        ? mount
+        : rest;
+    });
     // Hide the archive status and problems from the `client` role, because they can mention any database.
     return {
       ...status,

@@ -385,6 +385,8 @@ export const Cluster = z.strictObject({
     ...MountReport,
     /** Present if the size quota rejected a commit in the last 5 minutes. */
     at_quota: z.literal(true).optional(),
+    /** The paths of up to 10 unnamed databases whose commits cannot wait for the cluster. Omitted if there are none. */
+    unprotected: z.array(z.string()).optional(),
     /** The standbys that polled the leader in the last 10 seconds. Omitted if there are none. */
     standbys: z.array(z.strictObject({ name: z.string(), ...MountReport })).optional(),
   })).optional(),

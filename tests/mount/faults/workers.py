@@ -11,8 +11,28 @@ import subprocess
 import sys
 import tempfile
 
+try:
+    import apsw
+except ImportError:
+    apsw = None
+
+SqlError = apsw.Error if apsw else sqlite3.Error
+
 PR_SET_PTRACER = 0x59616D61
 prctl = ctypes.CDLL(None).prctl
+
+
+def connect(uri):
+    if apsw:
+        return apsw.Connection(uri, apsw.SQLITE_OPEN_READWRITE | apsw.SQLITE_OPEN_CREATE | apsw.SQLITE_OPEN_URI)
+    return sqlite3.connect(uri, isolation_level=None, uri=True, timeout=0)
+
+
+def copy(source, target):
+    if not apsw:
+        return source.backup(target)
+    with target.backup("main", source, "main") as backup:
+        backup.step()
 
 
 class Connection:
@@ -22,12 +42,12 @@ class Connection:
     def run(self, step):
         command, _, argument = step.partition(" ")
         if command == ".open":
-            self.db = sqlite3.connect(argument, isolation_level=None, uri=True, timeout=0)
+            self.db = connect(argument)
         elif command == ".close":
             self.db.close()
         elif command == ".restore":
-            source = sqlite3.connect(argument)
-            source.backup(self.db)
+            source = connect(argument)
+            copy(source, self.db)
             source.close()
         elif command == ".kill":
             os.kill(os.getpid(), signal.SIGKILL)
@@ -38,10 +58,10 @@ class Connection:
     def attempt(self, step):
         try:
             return {"rows": self.run(step)}
-        except (sqlite3.Error, AttributeError, MemoryError) as error:
+        except (SqlError, AttributeError, MemoryError) as error:
             try:
-                self.db.rollback()
-            except (sqlite3.Error, AttributeError):
+                self.db.execute("ROLLBACK")
+            except (SqlError, AttributeError):
                 pass
             return {"error": str(error)}
 

@@ -1,5 +1,5 @@
 import { mountOptionsText } from "../../../base/names/mount_options_text.ts";
-import type { MountRecord } from "../../../service/mounts.ts";
+import type { MountRecord, MountReport } from "../../../service/mounts.ts";
 import type { Lease } from "../../lease.ts";
 import { RemoteDatabase, retrying } from "../../remote_database.ts";
 import { compare, type Comparison } from "../differences/comparison.ts";
@@ -90,9 +90,13 @@ export class DirectoryState {
     );
   }
 
+  get report(): MountReport {
+    return { position: this.copy.position.version, setAside: this.setAside.count() };
+  }
+
   /** After this call, no earlier owner's commit can take effect. */
   fence(lease: Lease): Promise<RemoteDatabase> {
-    lease.report = () => ({ position: this.copy.position.version, setAside: this.setAside.count() });
+    lease.report = () => this.report;
     return RemoteDatabase.open(lease, this.record.database, CACHE_BYTES);
   }
 

@@ -14,8 +14,6 @@ import { editsError } from "../commands/local_changes.ts";
 import { adoptOptions } from "./option_changes.ts";
 import { leavesDirectory, outsideLinksMessage } from "../path_rules.ts";
 import type { DirectoryPorts } from "../ports.ts";
-import { foreignDirectoryOf, isSuperJournal } from "../unnamed/sqlite_files.ts";
-import { textOfPath } from "../stored_format.ts";
 import type { TrackedTree } from "../owner/tracked_tree.ts";
 import { uploadFirstCopy } from "../commands/upload.ts";
 
@@ -100,13 +98,17 @@ export class ReplicatedDirectory {
       type === "symlink" && leavesDirectory(copy.disk, path)
     );
     if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
-    this.#reportMovedTransactions();
     if (state.setAside.count() > 0) {
       ports.report(`Warning: .walraft/set-aside has files. ${SET_ASIDE_ADVICE}`);
     }
     const tracker = new ChangeTracker(this.#tracked, ports);
+    const guard = new CommitGuard(tracker, this.#tracked, lease, ports);
     await rollBackHotJournals(state, tracker);
-    return new CommitGuard(tracker, this.#tracked);
+    lease.report = () => {
+      const unprotected = guard.unprotected.review();
+      return { ...state.report, ...unprotected.length > 0 && { unprotected } };
+    };
+    return guard;
   }
 
   /** Resolves when the cluster has every change so far. Each commit of a named database must wait for this. */
@@ -134,21 +136,6 @@ export class ReplicatedDirectory {
     await this.#markInUse();
     await state.replaceLocalChanges(comparison);
     await manifest.settle();
-  }
-
-  /** Journals name their super-journal by its absolute path. If that is missing, SQLite rolls nothing back. */
-  #reportMovedTransactions(): void {
-    const { copy, ports } = this.#state;
-    for (const path of copy.byPath.keys().filter(isSuperJournal)) {
-      const former = foreignDirectoryOf(copy.disk, path);
-      if (former === undefined) continue;
-      ports.report(
-        `Warning: ${textOfPath(path)} belongs to an unfinished transaction over attached databases in ` +
-          `${
-            textOfPath(former)
-          }. Unless the application still uses that path, SQLite keeps part of the transaction`,
-      );
-    }
   }
 
   async #markInUse(): Promise<void> {

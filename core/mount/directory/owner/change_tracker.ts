@@ -38,6 +38,7 @@ export class ChangeTracker {
   readonly #copy: WorkingCopy;
   readonly #shipper: Shipper;
   readonly #ports: DirectoryPorts;
+  #isPacing = true;
 
   constructor(tree: TrackedTree, ports: DirectoryPorts) {
     this.#tree = tree;
@@ -78,7 +79,17 @@ export class ChangeTracker {
     } finally {
       entry.endChange(file.status());
     }
-    return this.#shipper.pace();
+    if (this.#isPacing) return this.#shipper.pace();
+  }
+
+  /** Runs a write that must reach the same batch as the next one. Pacing could start a batch between them. */
+  withoutPacing(write: () => MaybePromise<void>): void {
+    this.#isPacing = false;
+    try {
+      void write();
+    } finally {
+      this.#isPacing = true;
+    }
   }
 
   change(file: GuardedFile, size: number | undefined, work: () => void): MaybePromise<void> {

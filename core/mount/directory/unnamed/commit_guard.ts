@@ -1,21 +1,20 @@
 import { andThen, catching, type MaybePromise } from "../../../base/async/maybe_promise.ts";
-import { FrameHeader } from "../../sqlite_format/wal_format.ts";
-import type { ChangeGuard, GuardedFile, SyncCall } from "../change_guard.ts";
-import type { ChangeTracker } from "../owner/change_tracker.ts";
+import type { Lease } from "../../lease.ts";
+import type { MappedMemory } from "../../mapped_memory.ts";
+import { JOURNAL_MAGIC } from "../../sqlite_format/journal_format.ts";
+import type { ChangeGuard, GuardedFile, SqliteLocks, SyncCall, WriteCall } from "../change_guard.ts";
 import type { Entry } from "../entry.ts";
+import type { ChangeTracker } from "../owner/change_tracker.ts";
+import type { TrackedTree } from "../owner/tracked_tree.ts";
+import type { DirectoryPorts } from "../ports.ts";
+import type { Path } from "../stored_format.ts";
+import type { WorkingCopy } from "../working_copy.ts";
 import { isRolledBack } from "./rollback_check.ts";
 import { SqliteConnections } from "./sqlite_connections.ts";
-import {
-  databaseOf,
-  finishedCommit,
-  hotJournalHeader,
-  isInWalMode,
-  isSuperJournal,
-  SALT_BYTES,
-} from "./sqlite_files.ts";
-import type { Path } from "../stored_format.ts";
-import type { TrackedTree } from "../owner/tracked_tree.ts";
-import type { WorkingCopy } from "../working_copy.ts";
+import { databaseOf, isInWalMode, isSuperJournal, isWal, journalStateOf, startOf } from "./sqlite_files.ts";
+import { SuperJournals } from "./super_journals.ts";
+import { UnprotectedCommits } from "./unprotected_commits.ts";
+import { WalGuard } from "./wal_guard.ts";
 
 /** The index of a WAL with two million frames. A larger `-shm` file is treated like any other. */
 const WAL_INDEX_BYTES_MAX = 16 * 1024 * 1024;
@@ -28,53 +27,75 @@ const RECOVERY_BYTES_MAX = 128 * 1024 * 1024;
  * changes, SQLite can still roll back, checkpoint and read.
  */
 export class CommitGuard implements ChangeGuard {
+  readonly unprotected: UnprotectedCommits;
   readonly #tracker: ChangeTracker;
   readonly #tree: TrackedTree;
   readonly #copy: WorkingCopy;
   readonly #connections: SqliteConnections;
-  /** The offset of each WAL's commit frame that still lacks its checksum. */
-  readonly #unsealed = new WeakMap<Entry, number>();
+  readonly #wals: WalGuard;
+  readonly #superJournals: SuperJournals;
 
-  constructor(tracker: ChangeTracker, tree: TrackedTree) {
+  constructor(tracker: ChangeTracker, tree: TrackedTree, lease: Lease, ports: DirectoryPorts) {
     this.#tracker = tracker;
     this.#tree = tree;
     this.#copy = tree.copy;
     this.#connections = new SqliteConnections(tree.copy);
+    this.unprotected = new UnprotectedCommits(ports);
+    this.#wals = new WalGuard({
+      tracker,
+      tree,
+      lease,
+      report: ports.report,
+      flushOrUndo: (...given) => this.#flushOrUndo(...given),
+    });
+    this.#superJournals = new SuperJournals(tracker, tree, this.#connections, lease);
+    this.#superJournals.resume();
   }
 
   access(file: GuardedFile): void {
     this.#tracker.access(file);
   }
 
-  write(
-    file: GuardedFile,
-    at: number,
-    length: number,
-    isMapped: boolean,
-    work: () => void,
-  ): MaybePromise<void> {
+  amendRead(file: GuardedFile, at: number, bytes: Uint8Array): void {
+    this.#superJournals.amendRead(file.identity, at, bytes);
+  }
+
+  write(file: GuardedFile, call: WriteCall, work: () => void): MaybePromise<void> {
+    const { at, bytes: { length }, isMapped } = call;
     this.#connections.noteUse(file);
+    const write = (): MaybePromise<void> => this.#tracker.write(file, at, length, isMapped, work);
+    const forceWrite = (): MaybePromise<void> => this.#tracker.forceWrite(file, at, length, work);
     const entry = this.#tree.entryOf(file.identity);
     const path = entry?.paths[0];
-    if (entry === undefined || path === undefined) {
-      return this.#tracker.write(file, at, length, isMapped, work);
+    if (entry === undefined || path === undefined) return write();
+    if (this.#isWalIndex(path) && at + length <= WAL_INDEX_BYTES_MAX) return void forceWrite();
+    if (path.endsWith("-wal")) {
+      this.#noteWalWrite(path, at);
+      return this.#wals.write(file, entry, call, work);
     }
-    if (this.#isWalIndex(path) && at + length <= WAL_INDEX_BYTES_MAX) {
-      return void this.#tracker.forceWrite(file, at, length, work);
+    if (path.endsWith("-journal")) {
+      return at < JOURNAL_MAGIC.length && this.#endsTransaction(path)
+        ? this.#overwriteJournal(file, entry, at + length, forceWrite)
+        : this.#superJournals.writeJournal(entry, call, write);
     }
-    const header = at === 0 ? hotJournalHeader(this.#copy.disk, path) : undefined;
-    if (header !== undefined) return this.#zeroJournal(file, path, header, length, work);
-    const paced = this.#mayRecover(file, path, at + length)
-      ? this.#tracker.forceWrite(file, at, length, work)
-      : this.#tracker.write(file, at, length, isMapped, work);
-    return path.endsWith("-wal") ? this.#afterWalWrite(file, entry, path, at, length) ?? paced : paced;
+    this.#connections.noteChange(file);
+    this.#superJournals.noteDatabaseChange(path, file.handle);
+    this.unprotected.noteWrite(entry, call, this.#connections.isLocked(file));
+    return this.#mayRecover(file, path, at + length) ? forceWrite() : write();
   }
 
   change(file: GuardedFile, size: number | undefined, work: () => void): MaybePromise<void> {
-    const path = this.#tree.entryOf(file.identity)?.paths[0];
+    const entry = this.#tree.entryOf(file.identity);
+    const path = entry?.paths[0];
     const change = (): MaybePromise<void> => this.#tracker.change(file, size, work);
-    if (path === undefined) return change();
-    if (size === 0 && hotJournalHeader(this.#copy.disk, path)) return this.#endJournal(path, change);
+    if (entry === undefined || path === undefined) return change();
+    if (path.endsWith("-wal")) this.#wals.noteChange(entry, size);
+    if (size === 0 && this.#endsTransaction(path)) return this.#endJournal(entry, change);
+    if (size !== undefined) {
+      this.#superJournals.forget(entry, size);
+      this.#superJournals.noteDatabaseChange(path, file.handle);
+    }
+    if (size === 0) this.unprotected.noteWait(entry, "other");
     return this.#isRebuilt(path) ? void change() : change();
   }
 
@@ -90,10 +111,13 @@ export class CommitGuard implements ChangeGuard {
       this.#connections.expectDirectorySync(path, thread);
       return this.#tracker.remove(path, work);
     };
-    if (this.#copy.byPath.get(path)?.type !== "file") return remove();
-    if (isSuperJournal(path) || hotJournalHeader(this.#copy.disk, path)) {
-      return this.#endJournal(path, remove);
+    const entry = this.#copy.byPath.get(path);
+    if (isSuperJournal(path)) {
+      const removeNow = entry?.type === "file" ? () => this.#removeSuperJournal(path, remove) : remove;
+      return andThen(this.#superJournals.beforeRemoval(path), removeNow);
     }
+    if (entry?.type !== "file") return remove();
+    if (this.#endsTransaction(path)) return this.#endJournal(entry, remove);
     return this.#isRebuilt(path) ? void remove() : remove();
   }
 
@@ -106,7 +130,11 @@ export class CommitGuard implements ChangeGuard {
   }
 
   sync(call?: SyncCall): MaybePromise<void> {
-    if (call === undefined || !this.#connections.isInnerSync(call)) return this.#tree.flush();
+    if (call === undefined) return this.#tree.flush();
+    const isInner = this.#connections.isInnerSync(call) && !this.#wals.isInDoubt(call.file);
+    const path = this.#tree.entryOf(call.file.identity)?.paths[0];
+    if (path !== undefined && !path.endsWith("-journal")) this.#noteWait(path, "other");
+    return this.#superJournals.sync(call.file) ?? (isInner ? undefined : this.#tree.flush());
   }
 
   /**
@@ -115,9 +143,7 @@ export class CommitGuard implements ChangeGuard {
    */
   close(file: GuardedFile): MaybePromise<void> {
     const path = this.#tree.entryOf(file.identity)?.paths[0];
-    if (path === undefined || !hotJournalHeader(this.#copy.disk, path) || !this.#connections.uses(path)) {
-      return;
-    }
+    if (path === undefined || !this.#endsTransaction(path) || !this.#connections.uses(path)) return;
     if (!this.#tree.shipper.isFailing) return catching(() => this.#tree.flush(), () => {});
   }
 
@@ -125,45 +151,65 @@ export class CommitGuard implements ChangeGuard {
     return this.#tree.entryOf(file.identity) !== undefined;
   }
 
-  noteLocks(file: GuardedFile, isLockedBySqlite: boolean): void {
-    this.#connections.noteLocks(file, isLockedBySqlite);
+  noteLocks(file: GuardedFile, locks: SqliteLocks): void {
+    this.#connections.noteLocks(file, locks);
   }
 
   /** With `journal_mode` `MEMORY` or `OFF`, and without an `fsync`, nothing else shows that a commit has ended. */
   endExclusiveLock(file: GuardedFile): MaybePromise<void> {
     const entry = this.#tree.entryOf(file.identity);
     const path = entry?.paths[0];
-    if (path === undefined || !entry?.hasUnsentChanges || isInWalMode(this.#copy.disk, path)) return;
-    return this.#tree.flush();
+    if (entry === undefined || path === undefined) return;
+    this.unprotected.noteWait(entry, "unlock");
+    if (entry.hasUnsentChanges && !isInWalMode(this.#copy.disk, path)) return this.#tree.flush();
   }
 
-  /** Returns undefined unless the write has finished a commit. */
-  #afterWalWrite(
-    file: GuardedFile,
-    entry: Entry,
-    path: Path,
-    at: number,
-    length: number,
-  ): Promise<void> | undefined {
-    using wal = this.#copy.disk.open(path, "read");
-    const commit = finishedCommit(wal, at, length, this.#unsealed.get(entry));
-    if (commit === undefined) return undefined;
-    if (!commit.isSealed) return void this.#unsealed.set(entry, commit.at);
-    this.#unsealed.delete(entry);
-    return this.#flushOrUndo(file, path, commit.at + FrameHeader.salt, new Uint8Array(SALT_BYTES));
+  endWalWriteLock(file: GuardedFile, mapped: MappedMemory): MaybePromise<void> {
+    const path = this.#tree.entryOf(file.identity)?.paths[0];
+    if (path !== undefined && this.#isWalIndex(path)) return this.#wals.checkIndex(path, mapped);
+  }
+
+  /** Only a connection with exclusive locking writes to a WAL that has no index. */
+  #noteWalWrite(path: Path, at: number): void {
+    const { byPath, disk } = this.#copy;
+    const database = byPath.get(databaseOf(path));
+    if (database === undefined) return;
+    const isHidden = !byPath.has(`${databaseOf(path)}-shm`) && this.#connections.uses(path) &&
+      !isWal(disk, path);
+    if (isHidden) this.unprotected.noteEncryptedFrame(database, at);
+    else this.unprotected.noteWait(database, "other");
+  }
+
+  #noteWait(path: Path, call: "journal" | "other"): void {
+    const database = this.#copy.byPath.get(databaseOf(path));
+    if (database !== undefined) this.unprotected.noteWait(database, call);
+  }
+
+  /**
+   * Whether ending this file may commit. An encrypted journal cannot be told from a rollback's, so while batches fail,
+   * the wait is left to the `fsync` after it.
+   */
+  #endsTransaction(path: Path): boolean {
+    const state = journalStateOf(this.#copy.disk, path);
+    return state === "hot" ||
+      state === "unreadable" && !this.#tree.shipper.isFailing && this.#connections.hasUnendedChanges(path);
   }
 
   /** With `journal_mode = PERSIST` or exclusive locking, SQLite commits by overwriting the journal's header. */
-  #zeroJournal(
+  #overwriteJournal(
     file: GuardedFile,
-    path: Path,
-    header: Uint8Array,
-    length: number,
-    work: () => void,
+    journal: Entry,
+    end: number,
+    write: () => MaybePromise<void>,
   ): MaybePromise<void> {
+    const path = journal.paths[0]!;
     const isRollback = this.#endsRollback(path);
-    void this.#tracker.forceWrite(file, 0, length, work);
-    if (!isRollback) return this.#flushOrUndo(file, path, 0, header);
+    const header = startOf(this.#copy.disk, path, end);
+    // The write's bytes are valid only now. SQLite truncates a journal that names a super-journal.
+    this.#superJournals.forget(journal);
+    void write();
+    if (isRollback) return this.#noteEnd(journal, path);
+    return this.#flushOrUndo(file, path, 0, header).then(() => this.#noteEnd(journal, path));
   }
 
   /** If the cluster rejects a commit, these bytes cancel it. A recovery would otherwise apply it after all. */
@@ -180,9 +226,28 @@ export class CommitGuard implements ChangeGuard {
   }
 
   /** A removal or a truncation cannot be undone, so the cluster must first accept the transaction's pages. */
-  async #endJournal(path: Path, end: () => MaybePromise<void>): Promise<void> {
-    if (this.#endsRollback(path)) return await end();
-    if (isSuperJournal(path) || this.#connections.uses(path)) await this.#tree.flush();
+  async #endJournal(journal: Entry, end: () => MaybePromise<void>): Promise<void> {
+    const path = journal.paths[0]!;
+    const committed = this.#superJournals.beforeEnd(journal);
+    if (committed !== undefined || this.#endsRollback(path)) {
+      await committed;
+      await end();
+    } else {
+      if (this.#connections.uses(path)) await this.#tree.flush();
+      await this.#endAndFlush(path, () => {
+        this.#superJournals.forget(journal);
+        return end();
+      });
+    }
+    this.#noteEnd(journal, path);
+  }
+
+  async #removeSuperJournal(path: Path, remove: () => MaybePromise<void>): Promise<void> {
+    await this.#tree.flush();
+    await this.#endAndFlush(path, remove);
+  }
+
+  async #endAndFlush(path: Path, end: () => MaybePromise<void>): Promise<void> {
     using journal = this.#copy.disk.open(path, "write");
     try {
       await andThen(end(), () => this.#tree.flush());
@@ -191,6 +256,12 @@ export class CommitGuard implements ChangeGuard {
       if (journal.status().links === 0) journal.truncate(0);
       throw error;
     }
+  }
+
+  #noteEnd(journal: Entry, path: Path): void {
+    this.#superJournals.forget(journal);
+    this.#connections.noteEnd(path);
+    this.#noteWait(path, "journal");
   }
 
   /** A rollback must end its journal even while batches fail, because the journal may be what exceeds a quota. */

@@ -1,8 +1,9 @@
-import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { withMachines } from "../../../../tests/support/directory_machine.ts";
 import type { GuardedFiles } from "../../../../tests/support/guarded_files.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { sealFrame } from "../../sqlite_format/wal_format.ts";
 
 const FRAME_BYTES = 24 + 512;
 const JOURNAL = Uint8Array.fromHex("d9d505f920a163d7".padEnd(1_024, "1"));
@@ -56,9 +57,10 @@ Deno.test("only the write that finishes a commit frame waits, wherever the kerne
     }
     const at = wal.length - FRAME_BYTES;
     const header = wal.subarray(at, at + 24);
-    ok(!await waits(files, () => files.write("db-wal", at, header)));
+    ok(!await waits(files, () => files.write("db-wal", at, wal.subarray(at))));
     // SQLite writes the salt and the checksum last if the transaction has overwritten a frame.
-    ok(!await waits(files, () => files.write("db-wal", at, wal.slice(at).fill(0, 8, 24))));
+    files.handle++;
+    ok(await waits(files, () => files.write("db-wal", at, wal.slice(at).fill(0, 8, 24))));
     ok(await waits(files, () => files.write("db-wal", at, header)));
     ok(!await waits(files, () => files.write("db-wal", at, header)));
   }));
@@ -99,7 +101,7 @@ Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows
       return results;
     };
     deepStrictEqual(await syncs("dir/db", "dir/db-journal"), [true, true]);
-    files.guard.noteLocks(files.file("dir/db"), true);
+    files.guard.noteLocks(files.file("dir/db"), { isLocked: true });
     deepStrictEqual(await syncs("dir/db", "dir/db-journal", "dir"), [false, false, true]);
 
     const syncsDirectory = (between: () => unknown, path = "dir", thread = 1) =>
@@ -113,7 +115,7 @@ Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows
     ok(await syncsDirectory(() => {}, "dir", 2));
     ok(await syncsDirectory(() => sync(files, "dir")));
     ok(await syncsDirectory(() => files.write("dir/db", 0, Uint8Array.of(1))));
-    ok(await syncsDirectory(() => files.guard.noteLocks(files.file("dir/db"), true)));
+    ok(await syncsDirectory(() => files.guard.noteLocks(files.file("dir/db"), { isLocked: true })));
 
     for (const [path, thread] of [["dir/db-journal", 0], ["dir/db", 1]] as const) {
       ok(
@@ -125,7 +127,7 @@ Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows
     ok(await waits(files, () => files.remove("dir/closed-journal").then(() => sync(files, "dir"))));
     await files.put("tmp", "");
     deepStrictEqual(await syncs("tmp"), [true]);
-    files.guard.noteLocks(files.file("tmp"), true);
+    files.guard.noteLocks(files.file("tmp"), { isLocked: true });
     deepStrictEqual(await syncs("tmp"), [false]);
 
     // The journal is encrypted, or has no header yet, or is in memory.
@@ -135,7 +137,7 @@ Deno.test("an fsync waits, unless it is SQLite's own and a commit's wait follows
     deepStrictEqual(await syncs("dir/db", "dir/db-journal"), [true, false]);
     await files.put("dir/db-wal", sampleWal().wal);
     deepStrictEqual(await syncs("dir/db", "dir/db-wal"), [false, false]);
-    files.guard.noteLocks(files.file("dir/db"), false);
+    files.guard.noteLocks(files.file("dir/db"), { isLocked: false });
     deepStrictEqual(await syncs("dir/db", "dir/db-wal"), [true, true]);
   }));
 
@@ -148,7 +150,7 @@ Deno.test("closing a journal and releasing a write lock wait only if SQLite has 
     for (const path of ["db", "db-journal", "copy-journal", "tmp"]) await files.put(path, JOURNAL);
     await files.put("wal", WAL_DATABASE);
     const { guard } = files;
-    guard.noteLocks(files.file("db"), true);
+    guard.noteLocks(files.file("db"), { isLocked: true });
     for (const path of ["db-journal", "db", "copy-journal", "tmp"]) {
       strictEqual(await waits(files, () => guard.close(files.file(path))), path === "db-journal", path);
     }
@@ -166,7 +168,7 @@ Deno.test("at a quota, only SQLite's reads, rollbacks and checkpoints may still 
       await files.put(path, JOURNAL);
     }
     await files.put("wal", WAL_DATABASE);
-    for (const path of ["db", "wal"]) files.guard.noteLocks(files.file(path), true);
+    for (const path of ["db", "wal"]) files.guard.noteLocks(files.file(path), { isLocked: true });
     await files.guard.sync();
     await client.setQuota("files", { sizeBytes: 100_000 });
     await files.put("large", "x".repeat(200_000));
@@ -221,7 +223,7 @@ Deno.test("at a quota, a journal can end only if its database is as before, even
     for (const [name, , , during, journal] of cases) {
       await files.put(name, during);
       await files.put(`${name}-journal`, journal);
-      files.guard.noteLocks(files.file(name), true);
+      files.guard.noteLocks(files.file(name), { isLocked: true });
     }
     await files.guard.sync();
     await client.setQuota("files", { sizeBytes: 100_000 });
@@ -240,12 +242,67 @@ Deno.test("at a quota, a journal can end only if its database is as before, even
     }
   }));
 
-Deno.test("a successor warns about an unfinished transaction from another directory", () =>
-  withMachines(async (a, b) => {
+Deno.test("an fsync of a WAL waits if its writer has finished a commit frame that did not count", () =>
+  withMachines(async (a) => {
     const files = await a.mount();
-    await files.put("a-mj0123459AB", "/srv/a-journal\0/srv/b-journal\0");
-    await files.put("c-mj0123459AB", "/data/c-journal\0");
-    await a.stop();
-    await b.mount();
-    match(b.log, /^Warning: a-mj0123459AB belongs to an unfinished transaction .* in \/srv\. .*\n$/);
+    const { wal, ends } = sampleWal();
+    await files.put("db", "page");
+    files.guard.noteLocks(files.file("db"), { isLocked: true });
+    await files.put("db-wal", wal.subarray(0, ends[1]));
+    ok(!await waits(files, () => sync(files, "db-wal")));
+    const otherSalt = wal.slice(ends[1]).fill(7, 8, 16);
+    ok(!await waits(files, () => files.write("db-wal", ends[1]!, otherSalt)));
+    ok(await waits(files, () => sync(files, "db-wal")));
+    // This is another connection's checkpoint.
+    files.handle++;
+    ok(!await waits(files, () => sync(files, "db-wal")));
+  }));
+
+Deno.test("an encrypted journal's end waits, or else at a quota the fsync after it", () =>
+  withMachines(async (a, _, { client }) => {
+    const files = await a.mount();
+    const ends = {
+      removed: [(path: string) => files.remove(path), ""],
+      truncated: [(path: string) => files.truncate(path, 0), "truncated-journal"],
+      overwritten: [(path: string) => files.write(path, 0, BYTE)],
+    } as const;
+    const begin = async (name: string) => {
+      await files.put(`${name}-journal`, "encrypted");
+      files.guard.noteLocks(files.file(name), { isLocked: true, writerPid: 1 });
+    };
+    for (const [name, [end]] of Object.entries(ends)) {
+      await files.put(name, "page");
+      await begin(name);
+      ok(!await waits(files, () => end(`${name}-journal`)), name);
+      await begin(name);
+      await files.write(name, 0, BYTE);
+      ok(await waits(files, () => end(`${name}-journal`)), name);
+      await begin(name);
+      await files.write(name, 0, BYTE);
+    }
+    await client.setQuota("files", { sizeBytes: 100_000 });
+    await files.put("large", "x".repeat(400_000));
+    await rejects(async () => await files.guard.sync());
+    for (const name of ["removed", "truncated"] as const) {
+      const [end, synced] = ends[name];
+      await end(`${name}-journal`);
+      await rejects(async () => await sync(files, synced), { reason: "no space" }, name);
+    }
+  }));
+
+Deno.test("at a quota, the padding after a commit and an identical rewrite succeed", () =>
+  withMachines(async (a, _, { client }) => {
+    const files = await a.mount();
+    const { wal } = sampleWal();
+    await files.put("db-wal", wal);
+    await client.setQuota("files", { sizeBytes: 100_000 });
+    await files.put("large", "x".repeat(400_000));
+    await rejects(async () => await files.guard.sync());
+    const frame = wal.slice(-FRAME_BYTES);
+    await files.write("db-wal", wal.length - 512, frame.subarray(24));
+    sealFrame(frame, wal, frame.slice(16, 24));
+    await files.write("db-wal", wal.length + 24, frame.subarray(24));
+    await files.write("db-wal", wal.length, frame.subarray(0, 24));
+    sealFrame(frame.fill(9, 100, 200), wal, frame.slice(16, 24));
+    await rejects(files.write("db-wal", wal.length + FRAME_BYTES, frame), { reason: "no space" });
   }));

@@ -1,6 +1,6 @@
 import { RecentMap } from "../../../base/collections/recent_map.ts";
-import type { GuardedFile, SyncCall } from "../change_guard.ts";
-import { databaseOf, hotJournalHeader, isWal } from "./sqlite_files.ts";
+import type { GuardedFile, SqliteLocks, SyncCall } from "../change_guard.ts";
+import { databaseOf, isWal, journalStateOf } from "./sqlite_files.ts";
 import { parentOf, type Path } from "../stored_format.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
@@ -9,12 +9,12 @@ const THREADS_MAX = 64;
 
 /**
  * Knows from their locks which files SQLite is using as databases, and which `fsync` calls are its own. Those only
- * order its writes, which every batch does too, and its commits wait for the cluster in any case.
+ * order its writes, which every batch does too, unless the database may have a commit that no other call waits for.
  */
 export class SqliteConnections {
   readonly #copy: WorkingCopy;
-  /** The identities of the locked files. */
-  readonly #locked = new Set<string>();
+  /** The locked files by identity. `hasChanged` lasts from a write until the end of a journal is recognized. */
+  readonly #locked = new Map<string, { writerPid: number | undefined; hasChanged: boolean }>();
   /** For each database, the thread whose next call may sync its directory. */
   readonly #syncingThreads = new RecentMap<Path, number>(THREADS_MAX);
   readonly #syncingDatabases = new RecentMap<number, Path>(THREADS_MAX);
@@ -23,16 +23,43 @@ export class SqliteConnections {
     this.#copy = copy;
   }
 
-  noteLocks(file: GuardedFile, isLocked: boolean): void {
-    if (isLocked) this.#locked.add(file.identity);
+  noteLocks(file: GuardedFile, { isLocked, writerPid }: SqliteLocks): void {
+    const hasChanged = writerPid !== undefined && this.#locked.get(file.identity)?.hasChanged === true;
+    if (isLocked) this.#locked.set(file.identity, { writerPid, hasChanged });
     else this.#locked.delete(file.identity);
     this.noteUse(file);
   }
 
+  isLocked(file: GuardedFile): boolean {
+    return this.#locked.has(file.identity);
+  }
+
   /** Whether SQLite has locked the database at this path, or the one that this side file belongs to. */
   uses(path: Path): boolean {
-    if (this.#locked.size === 0) return false;
-    return this.#locked.has(this.#copy.disk.status(databaseOf(path))?.identity ?? "");
+    return this.#locksOf(path) !== undefined;
+  }
+
+  /** Whether the transaction that is committing one database may include another. */
+  mayShareWriter(other: Path, database: Path): boolean {
+    const locks = this.#locksOf(other);
+    return locks === undefined ||
+      locks.writerPid !== undefined && locks.writerPid === this.#locksOf(database)?.writerPid;
+  }
+
+  /** Call for each write to a file that may be a database. */
+  noteChange(file: GuardedFile): void {
+    const locks = this.#locked.get(file.identity);
+    if (locks !== undefined) locks.hasChanged = true;
+  }
+
+  /** Call when a journal has ended with a rollback, or with a commit that the cluster has. */
+  noteEnd(journal: Path): void {
+    const locks = this.#locksOf(journal);
+    if (locks !== undefined) locks.hasChanged = false;
+  }
+
+  hasUnendedChanges(path: Path): boolean {
+    return this.#locksOf(path)?.hasChanged === true;
   }
 
   /** Call for each write and lock. It shows that SQLite is past any sync of the database's directory. */
@@ -50,27 +77,32 @@ export class SqliteConnections {
 
   /** Whether a call is SQLite's own, and no commit depends on it. */
   isInnerSync({ file, thread, isFirst }: SyncCall): boolean {
-    const { disk, exclusions } = this.#copy;
     const path = file.path();
     if (path === undefined) return false;
     const syncing = this.#syncingDatabases.get(thread);
     this.#syncingDatabases.delete(thread);
     if (syncing !== undefined && parentOf(syncing) === path) {
-      return this.#syncingThreads.get(syncing) === thread;
+      return this.#syncingThreads.get(syncing) === thread && this.#needsNoSync(syncing, true);
     }
     if (!this.uses(path)) return false;
     if (isFirst) this.expectDirectorySync(path, thread);
-    const database = databaseOf(path);
-    // Without a journal or a WAL that can be read, this call is what commits.
-    return exclusions.has(database, false) || hotJournalHeader(disk, `${database}-journal`) !== undefined ||
-      isWal(disk, `${database}-wal`) || path.endsWith("-journal") && this.#isUnfinished(path);
+    const isJournal = path.endsWith("-journal") && journalStateOf(this.#copy.disk, path) === "inactive";
+    return this.#needsNoSync(databaseOf(path), isJournal);
   }
 
-  /** SQLite syncs a journal once before it writes the header's first bytes. An encrypted journal has other bytes. */
-  #isUnfinished(journal: Path): boolean {
-    using file = this.#copy.disk.open(journal, "read");
-    const start = new Uint8Array(8);
-    file.readAt(start, 0);
-    return start.every((byte) => byte === 0);
+  /**
+   * Without a journal or a WAL that can be read, an `fsync` is what commits.
+   * @param followsJournal whether the call syncs a journal that has no magic, or its directory. SQLite does so before
+   * it changes the database, and after it has ended the journal.
+   */
+  #needsNoSync(database: Path, followsJournal: boolean): boolean {
+    const { disk, exclusions } = this.#copy;
+    return followsJournal && !this.hasUnendedChanges(database) || exclusions.has(database, false) ||
+      journalStateOf(disk, `${database}-journal`) === "hot" || isWal(disk, `${database}-wal`);
+  }
+
+  #locksOf(path: Path): { writerPid: number | undefined; hasChanged: boolean } | undefined {
+    if (this.#locked.size === 0) return undefined;
+    return this.#locked.get(this.#copy.disk.status(databaseOf(path))?.identity ?? "");
   }
 }

@@ -182,11 +182,14 @@ function toClusterBody(status: ClusterStatus, certificateLeftMs: Milliseconds): 
       ended_executors: rejected.endedExecutors,
       again_in_ms: Math.round(rejected.againInMs),
     })),
-    mounts: status.mounts?.map(({ database, holder, position, setAside, standbys, isAtQuota }) => ({
+    mounts: status.mounts?.map((
+      { database, holder, position, setAside, unprotected, standbys, isAtQuota },
+    ) => ({
       database,
       owner: holder,
       position,
       set_aside: setAside,
+      unprotected: unprotected?.slice(),
       at_quota: isAtQuota,
       standbys: standbys?.map((each) => ({
         name: each.holder,

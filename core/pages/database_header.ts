@@ -158,3 +158,16 @@ function encodingOf(header: Uint8Array): number {
 export function changeCounterOf(header: Uint8Array): number {
   return new DataView(header.buffer, header.byteOffset).getUint32(CHANGE_COUNTER_OFFSET);
 }
+
+/** Returns the 16 bytes that a connection compares before each transaction, to learn whether its cache is valid. */
+export function revisionOf(header: Uint8Array): Uint8Array {
+  return header.slice(CHANGE_COUNTER_OFFSET, CHANGE_COUNTER_OFFSET + 16);
+}
+
+/** The page count stays valid if it was. */
+export function addToChangeCounter(header: Uint8Array, count: number): void {
+  const view = new DataView(header.buffer, header.byteOffset);
+  for (const at of [CHANGE_COUNTER_OFFSET, VERSION_VALID_FOR_OFFSET]) {
+    view.setUint32(at, view.getUint32(at) + count);
+  }
+}

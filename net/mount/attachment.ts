@@ -1,9 +1,11 @@
 import type { ChangeGuard } from "../../core/mount/directory/change_guard.ts";
+import type { StandbyReaders } from "../../core/mount/directory/standby/standby_readers.ts";
 import { FileSystem } from "./files/file_system.ts";
 import { GuardedOperations } from "./files/guarded_operations.ts";
 import type { WriteObserver } from "./files/local_inode.ts";
 import { Namespace } from "./files/namespace.ts";
 import type { Replica } from "./files/replicated_inode.ts";
+import { StandbyReads } from "./files/standby_reads.ts";
 import { Channel } from "./fuse/channel.ts";
 import { attach, detachStopped } from "./fuse/mount_point.ts";
 import type { MountDirectory } from "./mount_directory.ts";
@@ -15,6 +17,8 @@ export interface AttachedFiles {
   readonly replicas: readonly Replica[];
   /** Set if the mount has `--files`. */
   readonly guard: ChangeGuard | undefined;
+  /** Set on a standby. */
+  readonly readers?: StandbyReaders;
   readonly onWrite: WriteObserver;
   /** The named databases that a standby does not serve. */
   readonly placeholders?: readonly ReplicatedFile[];
@@ -28,14 +32,16 @@ export class Attachment implements AsyncDisposable {
   readonly #channel: Channel;
 
   constructor(attached: AttachedFiles, allowsOthers: boolean, report: (message: string) => void) {
-    const { directory, replicas, guard, onWrite, placeholders } = attached;
+    const { directory, replicas, guard, readers, onWrite, placeholders } = attached;
     this.#directory = directory;
     const channel = this.#channel = new Channel(attach(directory.path, allowsOthers));
+    const standby = readers && new StandbyReads(readers, directory.descriptor, channel);
     const names = new Namespace(directory.descriptor, replicas, channel, {
       onWrite,
       hasFiles: guard !== undefined,
+      standby,
     });
-    const files = new FileSystem(names, channel, new GuardedOperations(guard, names, report));
+    const files = new FileSystem(names, channel, new GuardedOperations(guard, names, report), standby);
     this.served = channel.serve((request) => {
       const note = placeholders && placeholderNote(request, names, placeholders);
       if (note !== undefined) report(note);

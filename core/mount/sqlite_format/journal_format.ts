@@ -36,13 +36,13 @@ export function journalHeaderOf(journal: ReadableFile): JournalHeader | undefine
 }
 
 /**
- * Yields the pages that a rollback would restore. Each one is valid until the next is read. A journal has a header
+ * Yields the pages that a rollback would restore, with their offsets. Each one is valid until the next is read. A journal has a header
  * after each sync, and ends at the first invalid header or record.
  */
 export function* savedPages(
   journal: ReadableFile,
   { pageSize, sectorSize }: JournalHeader,
-): Generator<[PageNumber, Uint8Array]> {
+): Generator<[PageNumber, Uint8Array, offset: number]> {
   const header = new Uint8Array(JOURNAL_HEADER_BYTES);
   const record = new Uint8Array(PAGE_NUMBER_BYTES + pageSize + 4);
   const page = record.subarray(PAGE_NUMBER_BYTES, PAGE_NUMBER_BYTES + pageSize);
@@ -55,7 +55,7 @@ export function* savedPages(
       for (let index = pageSize - CHECKSUM_STEP; index > 0; index -= CHECKSUM_STEP) checksum += page[index]!;
       const number = uint32At(record, 0);
       if (number === 0 || checksum >>> 0 !== uint32At(record, PAGE_NUMBER_BYTES + pageSize)) return;
-      yield [number, page];
+      yield [number, page, at + PAGE_NUMBER_BYTES];
     }
     at = Math.ceil(at / sectorSize) * sectorSize;
   }

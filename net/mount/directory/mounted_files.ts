@@ -141,7 +141,13 @@ export class MountedFiles implements AsyncDisposable {
     return this.#explained(() => {
       if (this.#cover === undefined && plan.isProtected && replica.isFollowing) {
         plan.noteCovered();
-        const attached = { directory, replicas: [], guard: replica.standbyGuard, onWrite(): void {} };
+        const attached = {
+          directory,
+          replicas: [],
+          guard: replica.standbyGuard,
+          readers: replica.readers,
+          onWrite(): void {},
+        };
         this.#cover = new Attachment(
           { ...attached, placeholders: plan.files },
           this.#options.allowsOthers,

@@ -17,19 +17,21 @@ import type { DirectoryEntry } from "../system/descriptor.ts";
 import { At, Errno, hasErrno, Open, type RawText } from "../system/libc.ts";
 import type { GuardedOperations } from "./guarded_operations.ts";
 import type { Inode, OpenFile } from "./inode.ts";
-import { type Link, LocalInode } from "./local_inode.ts";
+import type { Link } from "./local_inode.ts";
 import type { LocalTree } from "./local_tree.ts";
 import { LockRequests } from "./lock_requests.ts";
 import type { Namespace } from "./namespace.ts";
 import { ReplicatedInode } from "./replicated_inode.ts";
 import { originOf } from "./request_origin.ts";
 import { VolumeWatch } from "./single_file_volumes.ts";
+import type { StandbyReads } from "./standby_reads.ts";
 
 /** Decodes each FUSE request, and passes it to a name, an inode or an open file. */
 export class FileSystem {
   readonly #names: Namespace;
   readonly #channel: Pick<Channel, "invalidate">;
   readonly #guarded: GuardedOperations;
+  readonly #standby: StandbyReads | undefined;
   readonly #locks = new LockRequests();
   readonly #volumes = new VolumeWatch();
   readonly #files = new Map<number, OpenFile>();
@@ -38,7 +40,13 @@ export class FileSystem {
   readonly #invalidations = new Set<Promise<void>>();
   #lastHandle = 0;
 
-  constructor(names: Namespace, channel: Pick<Channel, "invalidate">, guarded: GuardedOperations) {
+  constructor(
+    names: Namespace,
+    channel: Pick<Channel, "invalidate">,
+    guarded: GuardedOperations,
+    standby?: StandbyReads,
+  ) {
+    this.#standby = standby;
     this.#guarded = guarded;
     this.#names = names;
     this.#channel = channel;
@@ -51,6 +59,7 @@ export class FileSystem {
       case Op.statfs:
         return fileSystemReply(this.#names.fileSystem(request.inode));
       case Op.interrupt:
+        this.#standby?.interrupt(request.u64(0));
         return this.#locks.interrupt(request.u64(0));
       case Op.forget:
         this.#names.forget(request.inode, request.u64(0));
@@ -76,6 +85,7 @@ export class FileSystem {
           waitingId === undefined
             ? this.#locks.set(inode, lock)
             : this.#locks.setOrWait(inode, lock, waitingId);
+        if (this.#standby !== undefined) return this.#standby.lock(inode, lock, request.id, set);
         return this.#afterInvalidations(this.#guarded.lock(inode, lock, set));
       }
       case Op.getlk:
@@ -98,7 +108,7 @@ export class FileSystem {
         const handle = request.u64(0);
         // In POSIX, closing any descriptor drops a process's locks. SQLite would not notice, for example after its
         // application has copied the file, so a replicated file keeps the locks of its other descriptors.
-        const dropsAll = inode instanceof LocalInode;
+        const dropsAll = !(inode instanceof ReplicatedInode);
         const isRemoved = (lock: RangeLock): boolean =>
           lock.owner === owner && (dropsAll || lock.handle === handle);
         const origin = originOf(request, handle, owner);
@@ -123,7 +133,8 @@ export class FileSystem {
     switch (request.op) {
       case Op.read: {
         const [file, at, length] = [this.#fileOf(request), request.u64(8), request.u32(16)];
-        return this.#guarded.read(inode, at, () => file.read(at, length));
+        const read = this.#guarded.read(inode, at, () => file.read(at, length));
+        return andThen(read, (bytes) => this.#standby?.amendRead(inode, at, bytes) ?? bytes);
       }
       case Op.write:
         return this.#write(inode, request);
@@ -219,7 +230,12 @@ export class FileSystem {
   #close(inode: Inode, isRemoved: (lock: RangeLock) => boolean, origin: Origin): MaybePromise<void> {
     const exclusive = isDatabase(inode) ? inode.name.replica.database.locks.exclusive : undefined;
     if (exclusive !== undefined && isRemoved(exclusive)) void this.#invalidate(inode.id, 0, 0);
-    return this.#guarded.changeLocks(inode, isRemoved, () => this.#locks.close(inode, isRemoved, origin));
+    const closed = this.#guarded.changeLocks(
+      inode,
+      isRemoved,
+      () => this.#locks.close(inode, isRemoved, origin),
+    );
+    return andThen(closed, () => this.#standby?.noteLocks(inode));
   }
 
   /** The kernel copies a write into its cache first, and may keep it there even if the write fails. */

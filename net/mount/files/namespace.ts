@@ -14,10 +14,20 @@ import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode, type WriteObserver } from "./local_inode.ts";
 import { LocalTree } from "./local_tree.ts";
 import { type Replica, ReplicatedInode, ReplicatedName } from "./replicated_inode.ts";
+import { SideInode } from "./side_inode.ts";
+import type { StandbyReads } from "./standby_reads.ts";
 
 const FIXED_NAME =
   "the name belongs to a replicated database; change the database with SQL or SQLite's .restore " +
   "command, or stop the mount and use walraft restore";
+
+type KnownInode = LocalInode | ReplicatedInode | SideInode;
+
+interface NamespaceOptions {
+  readonly onWrite: WriteObserver;
+  readonly hasFiles: boolean;
+  readonly standby?: StandbyReads | undefined;
+}
 
 /** A local directory on the path to a replicated file. */
 interface Parent {
@@ -33,18 +43,20 @@ export class Namespace {
   /** For each directory, the names that cannot be renamed or replaced. */
   readonly #fixed = new Map<LocalInode, Map<RawText, ReplicatedName | Parent>>();
   /** The inodes that the kernel knows, with the number of replies that it has yet to forget. */
-  readonly #known = new Map<number, { inode: LocalInode | ReplicatedInode; count: number }>();
+  readonly #known = new Map<number, { inode: KnownInode; count: number }>();
   /** Whether the mount has `--files`. */
   readonly #hasFiles: boolean;
+  readonly #standby: StandbyReads | undefined;
   #lastId = 0;
 
   constructor(
     directory: Descriptor,
     replicas: readonly Replica[],
     channel: Pick<Channel, "mapped">,
-    { onWrite, hasFiles }: { readonly onWrite: WriteObserver; readonly hasFiles: boolean },
+    { onWrite, hasFiles, standby }: NamespaceOptions,
   ) {
     this.#hasFiles = hasFiles;
+    this.#standby = standby;
     this.#channel = channel;
     this.#local = new LocalTree(directory, () => ++this.#lastId, onWrite);
     this.#keep(this.#local.root);
@@ -69,6 +81,7 @@ export class Namespace {
   localInode(id: number): LocalInode {
     const inode = this.inode(id);
     if (inode instanceof ReplicatedInode) inode.name.fail("link", new NotPermitted(FIXED_NAME));
+    if (inode instanceof SideInode) inode.write();
     return inode as LocalInode;
   }
 
@@ -76,7 +89,7 @@ export class Namespace {
   fileSystem(id: number): BigUint64Array {
     const inode = this.#known.get(id)?.inode;
     if (inode instanceof ReplicatedInode) return inode.name.replica.access.fileSystem();
-    const local = inode?.links.length ? inode : this.#local.root;
+    const local = inode instanceof LocalInode && inode.links.length > 0 ? inode : this.#local.root;
     return local.use((file) => file.fileSystem());
   }
 
@@ -91,7 +104,9 @@ export class Namespace {
 
   lookup(link: Link): Words {
     const name = this.#fixedAt(link);
-    const inode = name === undefined ? this.#local.find(link) : visibleInode(name);
+    const inode = name === undefined
+      ? this.#standby?.findSide(link, () => ++this.#lastId) ?? this.#local.find(link)
+      : visibleInode(name);
     return inode === undefined ? ABSENT_REPLY : this.#entry(inode);
   }
 
@@ -215,7 +230,7 @@ export class Namespace {
     throw new SystemError(Errno.PERM);
   }
 
-  #entry(inode: LocalInode | ReplicatedInode): Words {
+  #entry(inode: KnownInode): Words {
     const reply = entryReply(inode.id, inode.status());
     this.#known.set(inode.id, { inode, count: (this.#known.get(inode.id)?.count ?? 0) + 1 });
     return reply;

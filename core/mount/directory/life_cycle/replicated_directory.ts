@@ -14,6 +14,7 @@ import { editsError } from "../commands/local_changes.ts";
 import { adoptOptions } from "./option_changes.ts";
 import { leavesDirectory, outsideLinksMessage } from "../path_rules.ts";
 import type { DirectoryPorts } from "../ports.ts";
+import { StandbyReaders } from "../standby/standby_readers.ts";
 import type { TrackedTree } from "../owner/tracked_tree.ts";
 import { uploadFirstCopy } from "../commands/upload.ts";
 
@@ -22,6 +23,7 @@ const FOLLOW_EVERY_MS = 1_000;
 /** Takes a mount's ordinary files through its start, its time as a standby, its lease and its stop. */
 export class ReplicatedDirectory {
   readonly standbyGuard: ChangeGuard;
+  readonly readers: StandbyReaders;
   readonly #state: DirectoryState;
   readonly #options: ImportOptions;
   #start: Start = "wait";
@@ -38,6 +40,7 @@ export class ReplicatedDirectory {
     this.#state = new DirectoryState(record, ports);
     this.#options = options;
     this.standbyGuard = new StandbyGuard(this.#state.copy);
+    this.readers = new StandbyReaders(this.#state);
   }
 
   /** Whether the mount may create its databases. A complete directory's databases all existed. */
@@ -81,6 +84,7 @@ export class ReplicatedDirectory {
     const { copy, follower, manifest, ports } = state;
     const onShipped = (): void => void (this.#isInUse && manifest.saveSoon());
     const remote = await state.fence(lease);
+    await this.readers.close();
     await this.#pass;
     if (this.#start !== "follow") await this.prepare();
     if (this.#start === "wait") throw state.incompleteError();
@@ -119,10 +123,11 @@ export class ReplicatedDirectory {
   /** Records how this mount has stopped. Call it after the unmount, and after the lease has ended. */
   async close(): Promise<void> {
     const { manifest, follower } = this.#state;
+    await this.readers.close();
     await this.#pass;
     if (!this.#isInUse) return manifest.abandon();
     // An unfinished comparison may have forgotten entries, or have leftovers still to set aside.
-    await manifest.close(this.#tracked?.shipper.isIdle ?? follower.version !== undefined);
+    await manifest.close(this.#tracked?.shipper.isIdle ?? follower.isComplete);
   }
 
   async #startFollowing(): Promise<void> {

@@ -6,8 +6,8 @@ import type { Entry } from "../entry.ts";
 import { ChangedUnderneath } from "../errors.ts";
 import { dataOf, HashedFile } from "./hashed_file.ts";
 import type { LocalDirectory } from "../ports.ts";
-import { type FileRow, SET_ID_BITS } from "../stored_format.ts";
-import type { ChunkRange, StoredTree } from "./stored_tree.ts";
+import { type FileRow, type Path, SET_ID_BITS } from "../stored_format.ts";
+import type { ChunkRange, Snapshot, StoredTree } from "./stored_tree.ts";
 import type { Turns } from "../turns.ts";
 
 type Wanted = readonly [Entry, FileRow];
@@ -41,6 +41,23 @@ export class Download {
       await this.turns.step();
       this.#finish(entry, row);
     }
+    this.onProgress();
+  }
+
+  /** Gives a file its state in a snapshot, without a pause. */
+  apply(entry: Entry, path: Path, { rows, chunks, remaining }: Snapshot): void {
+    const row = rows.get(path)!;
+    const kept = remaining.get(path);
+    this.#edit(entry, (file) => {
+      const count = chunkCountOf(Math.min(row.size, this.disk.status(path)!.size));
+      for (let number = 0; kept !== undefined && number < count; number++) {
+        if (!kept.has(number)) file.clear(number);
+      }
+      for (const chunk of chunks) {
+        if (chunk.range === path) file.put(chunk.number, dataOf(chunk, path, this.tree));
+      }
+    });
+    this.#finish(entry, row);
     this.onProgress();
   }
 

@@ -2,6 +2,8 @@ import { assertDefined } from "../../../base/assert.ts";
 import { ChunkHashes } from "../chunk_hashes.ts";
 import { compare, type Comparison } from "../differences/comparison.ts";
 import { Download } from "./download.ts";
+import { HeldFiles } from "./held_files.ts";
+import { partsOf } from "../unnamed/sqlite_files.ts";
 import { Entry, stampOf } from "../entry.ts";
 import { ChangedUnderneath, DirectoryError } from "../errors.ts";
 import { PRIVATE } from "../exclusions.ts";
@@ -18,11 +20,18 @@ const ATTEMPTS_MAX = 3;
 
 /**
  * Makes the working copy equal to the cluster's. It deletes and overwrites only what the cluster has had. A running
- * owner may add newer chunks during a pass, so only a pass under the lease ends at one instant.
+ * owner may add newer chunks during a pass, so only a pass under the lease is certain to end at one instant.
  */
 export class Follower {
   /** The working copy has every change up to this version. If it is undefined, the next pass compares all files. */
   version: number | undefined;
+  readonly held: HeldFiles;
+  /** The paths that may have chunks from after their rows, or that a pass is changing. */
+  readonly #mixed = new Set<Path>();
+  /** Passes and updates of single databases take turns. It never rejects. */
+  #turn: Promise<void> = Promise.resolve();
+  /** The highest inode that the last complete pass could have given a name. */
+  #lastInode = 0;
   readonly #copy: WorkingCopy;
   readonly #tree: StoredTree;
   readonly #setAside: SetAside;
@@ -31,23 +40,107 @@ export class Follower {
 
   constructor(copy: WorkingCopy, tree: StoredTree, setAside: SetAside, turns: Turns, onProgress: () => void) {
     this.#download = new Download(copy.disk, tree, turns, onProgress);
+    this.held = new HeldFiles(copy);
     this.#copy = copy;
     this.#tree = tree;
     this.#setAside = setAside;
     this.#turns = turns;
   }
 
+  /** Whether every local file has an entry. A file that has a reader may still have to be set aside. */
+  get isComplete(): boolean {
+    const { byPath, disk } = this.#copy;
+    return this.version !== undefined &&
+      this.held.deferred.values().every((path) => byPath.has(path) || disk.status(path) === undefined);
+  }
+
+  get idle(): Promise<void> {
+    return this.#turn;
+  }
+
+  /** Whether a database, its journal and its WAL are as they were at one instant. */
+  isOneVersion(database: Path): boolean {
+    return this.version !== undefined && !partsOf(database).some((path) => this.#mixed.has(path));
+  }
+
+  /** Whether a pass has skipped a database because of its readers. */
+  isBehind(database: Path): boolean {
+    return partsOf(database).some((path) => this.held.deferred.has(path));
+  }
+
+  /** Applies one snapshot of a database, its journal and its WAL. Returns false if a pass must come first. */
+  updateDatabase(database: Path): Promise<boolean> {
+    return this.#inTurn(async () => {
+      // The work before this one may have done it.
+      if (this.held.has(database) || this.isOneVersion(database) && !this.isBehind(database)) return true;
+      try {
+        return this.version !== undefined && await this.#updateDatabase(database);
+      } catch (error) {
+        if (!(error instanceof Diverged || error instanceof ChangedUnderneath)) throw error;
+        this.version = undefined;
+        return false;
+      }
+    });
+  }
+
   /**
    * Applies the cluster's changes, and sets aside any local ones that it finds.
    * @param check receives the head before anything is changed
    */
-  async catchUp(check: (head: Head) => void): Promise<Head> {
+  catchUp(check: (head: Head) => void): Promise<Head> {
+    return this.#inTurn(() => this.#catchUp(check));
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#turn.then(work);
+    this.#turn = done.then(() => {}, () => {});
+    return done;
+  }
+
+  async #updateDatabase(database: Path): Promise<boolean> {
+    const { byPath } = this.#copy;
+    const parts = partsOf(database);
+    const entries = parts.flatMap((path) => byPath.get(path) ?? []);
+    const versions = Object.fromEntries(entries.map(({ inode, version }) => [inode, version]));
+    const snapshot = await this.#tree.snapshot(parts, versions);
+    if (snapshot === undefined) return false;
+    if (this.held.has(database)) return true;
+    const { rows } = snapshot;
+    const isFile = (path: Path): boolean =>
+      [byPath.get(path)?.type, typeOf(rows.get(path))].every((type) => (type ?? "file") === "file");
+    const paths = this.#outdated(snapshot, parts.filter(isFile));
+    const present = paths.filter((path) => rows.get(path) !== undefined);
+    // Only a pass knows the former name of a file that was moved here, or that its directory is new.
+    const isKnown = (path: Path): boolean =>
+      rows.get(path)!.inode === byPath.get(path)?.inode || rows.get(path)!.inode > this.#lastInode;
+    if (!byPath.has(database) || !present.every(isKnown)) return false;
+    // Another name of the same file has a reader.
+    if (this.held.select(paths, rows).length < paths.length) return true;
+    for (const path of present) this.#requireStorable(path, snapshot);
+    this.#requireUntouched(paths);
+    for (const path of paths) this.#mixed.add(path);
+    await this.#rename(snapshot, paths, present);
+    for (const path of present) this.#download.apply(byPath.get(path)!, path, snapshot);
+    for (const path of parts) {
+      if (paths.length > 0) this.held.defer(path);
+      this.held.deferred.delete(path);
+      this.#mixed.delete(path);
+    }
+    return true;
+  }
+
+  async #catchUp(check: (head: Head) => void): Promise<Head> {
     for (let attempt = 1;; attempt++) {
       try {
-        const listing = this.version === undefined ? undefined : await this.#tree.listChanges(this.version);
+        const listing = this.version === undefined
+          ? undefined
+          : await this.#tree.listChanges(this.version, this.held.deferred);
         if (listing !== undefined) {
           check(listing.head);
-          const paths = this.#outdated(listing, listing.rows.keys());
+          const directories = this.held.deferred.values().filter((path) =>
+            typeOf(listing.rows.get(path)) === "directory"
+          );
+          const paths = [...new Set([...this.#outdated(listing, listing.rows.keys()), ...directories])];
           this.#requireUntouched(paths);
           await this.#update(listing, paths);
           return listing.head;
@@ -98,9 +191,26 @@ export class Follower {
     }
   }
 
-  async #update(listing: Listing, paths: Path[]): Promise<void> {
+  async #update(listing: Listing, outdated: Path[]): Promise<void> {
+    const wasDeferred = [...this.held.deferred];
+    this.held.deferred.clear();
     // A directory sorts before its content.
-    paths.sort();
+    const paths = this.held.select(outdated.sort(), listing.rows);
+    for (const path of paths) this.#mixed.add(path);
+    try {
+      await this.#change(listing, paths);
+    } catch (error) {
+      for (const path of wasDeferred) this.held.deferred.add(path);
+      throw error;
+    }
+    this.version = listing.head.version;
+    this.#lastInode = listing.head.lastInode;
+    // The other files have not changed since the last pass, so that had no later chunks to add.
+    this.#mixed.clear();
+    if (this.#tree.version > this.version) { for (const path of paths) this.#mixed.add(path); }
+  }
+
+  async #change(listing: Listing, paths: readonly Path[]): Promise<void> {
     const present = paths.filter((path) => listing.rows.get(path) !== undefined);
     for (const path of present) this.#requireStorable(path, listing);
     try {
@@ -116,7 +226,6 @@ export class Follower {
     } finally {
       this.#setAside.finishPass();
     }
-    this.version = listing.head.version;
   }
 
   #requireStorable(path: Path, { rows }: Listing): void {

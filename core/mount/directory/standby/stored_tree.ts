@@ -7,6 +7,7 @@ import { DirectoryError } from "../errors.ts";
 import type { ClusterQueries } from "../ports.ts";
 import { replacementStartOf, UnfinishedReplacement } from "../replacement_mark.ts";
 import {
+  bytesOfPath,
   CHUNK_BITS,
   CHUNK_BYTES,
   type FileRow,
@@ -21,6 +22,8 @@ import {
 /** A query returns at most 4 MiB of content, so an interrupted download repeats little. */
 const CHUNKS_PER_QUERY = 128;
 const CHECKSUMS_PER_QUERY = 8_192;
+/** A snapshot holds at most 32 MiB in memory. An ordinary pass downloads more first. */
+const SNAPSHOT_CHUNKS_MAX = 1_024;
 export const RANGES_PER_QUERY = 500;
 const ALL_CHUNKS: Run = [0, 2 ** CHUNK_BITS];
 
@@ -58,6 +61,13 @@ export interface Chunk<Range = unknown> {
   readonly length: number;
   /** Null if only checksums were requested. */
   readonly data: Uint8Array | null;
+}
+
+/** Some files at one version, with their chunks that the reader lacks. */
+export interface Snapshot extends Listing {
+  readonly chunks: readonly Chunk<Path>[];
+  /** The numbers of all chunks of each file that was made shorter since the reader's version. */
+  readonly remaining: ReadonlyMap<Path, ReadonlySet<number>>;
 }
 
 /** The database was restored or rolled back, so local files may have content that it no longer has. */
@@ -113,15 +123,60 @@ export class StoredTree {
     return this.#list(`SELECT hex(path) AS name, ${FILE_COLUMNS} FROM files`, this.#reader.position.version);
   }
 
-  /** Returns undefined if the database no longer lists all of those changes. */
-  async listChanges(after: number): Promise<Listing | undefined> {
+  /**
+   * Returns undefined if the database no longer lists all of those changes.
+   * @param others the paths to list even if they have not changed
+   */
+  async listChanges(after: number, others: Iterable<Path>): Promise<Listing | undefined> {
     const listing = await this.#list(
       `SELECT name, ${FILE_COLUMNS}
-      FROM (SELECT DISTINCT value AS name FROM changes, json_each(paths) WHERE version > ?3)
+      FROM (SELECT DISTINCT value AS name FROM changes, json_each(paths) WHERE version > ?3
+        UNION SELECT value FROM json_each(?4))
       LEFT JOIN files ON path = unhex(name)`,
       after,
+      hexList(others),
     );
     return listing.head.hasChanges ? listing : undefined;
+  }
+
+  /**
+   * Returns undefined if too much has changed. It scans the rows of the files' chunks, but not their content.
+   * @param versions the version that the reader has of each inode
+   */
+  async snapshot(
+    paths: readonly Path[],
+    versions: Readonly<Record<number, number>>,
+  ): Promise<Snapshot | undefined> {
+    const isOwn = `c.key >= inode << ${CHUNK_BITS} AND c.key < (inode + 1) << ${CHUNK_BITS}`;
+    const number = `c.key & ${2 ** CHUNK_BITS - 1}`;
+    const sql =
+      `WITH wanted AS (SELECT value AS name, files.*, coalesce(?5 ->> ('$."' || inode || '"'), 0) AS known
+        FROM json_each(?4) LEFT JOIN files ON files.path = unhex(value))
+      SELECT name, ${FILE_COLUMNS}, NULL AS number, NULL AS checksum, NULL AS data,
+        CASE WHEN truncated > known THEN (SELECT json_group_array(${number}) FROM chunks c WHERE ${isOwn}) END AS remaining
+      FROM wanted
+      UNION ALL SELECT * FROM (
+        SELECT name, inode, c.version${
+        ", NULL".repeat(FILE_COLUMN_COUNT - 3)
+      }, ${number}, checksum, data, NULL
+        FROM wanted CROSS JOIN chunks c WHERE ${isOwn} AND c.version > known LIMIT ${SNAPSHOT_CHUNKS_MAX})`;
+    type Row = StoredRow & Omit<Chunk, "number"> & {
+      readonly number: number | null;
+      readonly remaining: string | null;
+    };
+    const values = [hexList(paths), JSON.stringify(versions)];
+    const { head, rows } = await this.#read<Row>(sql, FILE_COLUMN_COUNT + 4, this.version, ...values);
+    const chunks = rows.flatMap(({ name, inode, number, version, checksum, data }) =>
+      number === null ? [] : this.#checked(
+        { range: fromHex(name), number, version, checksum, data, length: data?.length ?? 0 },
+        inode,
+      )
+    );
+    if (chunks.length === SNAPSHOT_CHUNKS_MAX) return undefined;
+    const files = rows.filter(({ number }) => number === null);
+    const remaining = files.filter(({ remaining }) => remaining !== null)
+      .map(({ name, remaining }) => [fromHex(name), new Set<number>(JSON.parse(remaining!))] as const);
+    return { head, rows: this.#rowsOf(files), chunks, remaining: new Map(remaining) };
   }
 
   /** Yields pages of chunks, in the order of the ranges and their bytes. */
@@ -146,17 +201,14 @@ export class StoredTree {
       const { version } = this.#reader.position;
       const { rows } = await this.#read<Chunk<number>>(sql, 6, version, JSON.stringify(asked), next.range);
       yield rows.map((row) => {
-        const { range: index, number, length } = row;
+        const { range: index, number } = row;
         const range = assertDefined(ranges[index], "range of a chunk");
         assert(
           index > next.range || index === next.range && number >= next.number,
           "Chunks must arrive in order",
         );
-        if (!(length <= CHUNK_BYTES) || number * CHUNK_BYTES >= LIMITS.mountFileBytesMax) {
-          throw this.corrupt(`chunk ${number} of inode ${range.inode} is invalid`);
-        }
         next = { range: index, number: number + 1 };
-        return { ...row, range };
+        return this.#checked({ ...row, range }, range.inode);
       });
       if (rows.length < limit) next = following;
     }
@@ -209,8 +261,17 @@ export class StoredTree {
     );
   }
 
-  async #list(sql: string, after: number): Promise<Listing> {
-    const { head, rows: stored } = await this.#read<StoredRow>(sql, FILE_COLUMN_COUNT, after);
+  #checked<Range>(chunk: Chunk<Range>, inode: number): Chunk<Range> {
+    if (chunk.length <= CHUNK_BYTES && chunk.number * CHUNK_BYTES < LIMITS.mountFileBytesMax) return chunk;
+    throw this.corrupt(`chunk ${chunk.number} of inode ${inode} is invalid`);
+  }
+
+  async #list(sql: string, after: number, ...values: string[]): Promise<Listing> {
+    const { head, rows } = await this.#read<StoredRow>(sql, FILE_COLUMN_COUNT, after, ...values);
+    return { head, rows: this.#rowsOf(rows) };
+  }
+
+  #rowsOf(stored: readonly StoredRow[]): Listing["rows"] {
     const rows = new Map<Path, FileRow | undefined>();
     for (const row of stored) {
       const path = fromHex(row.name);
@@ -219,7 +280,7 @@ export class StoredTree {
       }
       rows.set(path, row.inode === null ? undefined : this.#fileRowOf(path, row));
     }
-    return { head, rows };
+    return rows;
   }
 
   #fileRowOf(path: Path, row: StoredRow): FileRow {
@@ -270,6 +331,11 @@ export class StoredTree {
 
 function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
+}
+
+/** `changes` has lowercase digits too. */
+function hexList(paths: Iterable<Path>): string {
+  return JSON.stringify(Array.from(paths, (path) => bytesOfPath(path).toString("hex")));
 }
 
 function fromHex(hex: string): string {

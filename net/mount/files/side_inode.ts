@@ -1,0 +1,83 @@
+import { RangeLocks } from "../../../core/mount/range_locks.ts";
+import { Caching } from "../fuse/replies.ts";
+import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
+import { Errno, hasErrno, Open, type RawText, SystemError } from "../system/libc.ts";
+import type { Inode, OpenFile } from "./inode.ts";
+
+/** Opens the regular file at a path below a directory, without following a link. Returns undefined if there is none. */
+export function openBelow(root: Descriptor, path: RawText, flags: number): Descriptor | undefined {
+  const [first, ...rest] = path.split("/");
+  try {
+    using child = root.child(first!, Open.PATH | Open.NOFOLLOW);
+    const type = child.status().mode & Mode.TYPE;
+    if (rest.length > 0) return type === Mode.DIRECTORY ? openBelow(child, rest.join("/"), flags) : undefined;
+    return type === Mode.FILE ? root.child(first!, flags | Open.NOFOLLOW | Open.NONBLOCK) : undefined;
+  } catch (error) {
+    if (!hasErrno(error, Errno.NOENT)) throw error;
+  }
+}
+
+/**
+ * A journal, WAL or WAL index on a standby. The owner deletes and creates these files while a reader keeps them open,
+ * so this inode shows whichever file has its path. It is empty while there is none, or while the file is hidden.
+ */
+export class SideInode implements Inode, OpenFile {
+  readonly locks: RangeLocks = new RangeLocks();
+  readonly caching: number = Caching.fresh;
+  readonly #root: Descriptor;
+  readonly #isHidden: () => boolean;
+  #status: FileStatus;
+
+  /** @param status gives the owner and the mode until the file exists */
+  constructor(
+    readonly id: number,
+    readonly path: RawText,
+    root: Descriptor,
+    status: FileStatus,
+    isHidden: () => boolean,
+    readonly forget: () => void,
+  ) {
+    this.#root = root;
+    this.#status = status;
+    this.#isHidden = isHidden;
+  }
+
+  status(): FileStatus {
+    using file = this.#open(Open.PATH);
+    return this.#status = file?.status() ?? { ...this.#status, size: 0, blocks: 0 };
+  }
+
+  open(flags: number): OpenFile {
+    return (flags & Open.ACCMODE) === Open.RDONLY ? this : this.write();
+  }
+
+  read(at: number, length: number): Uint8Array {
+    using file = this.#open(Open.RDONLY);
+    const bytes = new Uint8Array(length);
+    return bytes.subarray(0, file?.readAt(bytes, at) ?? 0);
+  }
+
+  write(): never {
+    throw new SystemError(Errno.ROFS);
+  }
+
+  change(): void {
+    this.write();
+  }
+
+  truncate(): void {
+    this.write();
+  }
+
+  allocate(): void {
+    this.write();
+  }
+
+  sync(): void {}
+
+  close(): void {}
+
+  #open(flags: number): Descriptor | undefined {
+    return this.#isHidden() ? undefined : openBelow(this.#root, this.path, flags);
+  }
+}

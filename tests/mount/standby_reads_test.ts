@@ -1,0 +1,157 @@
+/** SQLite's readers on a standby, while the owner writes. Every transaction keeps the total of the balances. */
+import { doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
+import { rotating } from "../support/rotation.ts";
+import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
+import { type Connection, script, ShellConnection, sqlite } from "./connections.ts";
+import { lacksFuse, MountProcess } from "./mount_process.ts";
+
+const ignore = await lacksFuse() || APSW_PYTHON === undefined;
+
+const CREATE =
+  "CREATE TABLE account AS WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < 600) " +
+  "SELECT 100 AS balance, 0 AS moves, randomblob(1500) AS note FROM n";
+const TOTAL = "SELECT sum(balance) FROM account";
+const MOVES = "SELECT sum(moves) / 2 FROM account";
+
+function transfer(count: number) {
+  const [from, to] = [count * 7 % 300 + 1, count * 13 % 300 + 301];
+  return `UPDATE account SET balance = balance + iif(rowid = ${from}, -7, 7), moves = moves + 1 WHERE rowid IN (${from}, ${to})`;
+}
+
+function sees(reader: Connection, sql: string, expected: string) {
+  return eventually(`the standby's reader gets ${expected}`, async () => await reader.run(sql) === expected);
+}
+
+interface Pair {
+  readonly owner: MountProcess;
+  readonly standby: MountProcess;
+  /** Creates a database on the owner, and waits until the standby has its table. */
+  create(name: string, settings: string): Promise<[writer: Connection, onOwner: string, onStandby: string]>;
+}
+
+const MODES = {
+  "delete": "PRAGMA journal_mode = DELETE",
+  "truncate": "PRAGMA journal_mode = TRUNCATE; PRAGMA synchronous = OFF",
+  "persist": "PRAGMA journal_mode = PERSIST",
+  "wal": "PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 20",
+  "exclusive": "PRAGMA locking_mode = EXCLUSIVE",
+  "exclusive-wal":
+    "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 20",
+};
+
+const CASES: Record<string, (pair: Pair) => Promise<void>> = {
+  async "every backup of a busy database succeeds, and has one committed state"({ standby, create }) {
+    for (const [name, settings] of Object.entries(MODES)) {
+      const [opened, , path] = await create(`busy-${name}.db`, settings);
+      await using writer = opened;
+      // This connection keeps its cached pages between transactions.
+      await using idle = new ApswConnection(path);
+      let isBusy = true;
+      const writing = (async () => {
+        for (let count = 0; isBusy; count++) await writer.run(transfer(count));
+      })();
+      const copy = `${standby.cluster.directory}/copy.db`;
+      try {
+        for (const states = new Set(); states.size < 3;) {
+          await script(standby.directory, `rm -f ${copy}*; sqlite3 ${path} '.backup ${copy}'`);
+          const [check, total, moves] = (await sqlite(copy, `PRAGMA integrity_check; ${TOTAL}; ${MOVES}`))
+            .split("\n");
+          strictEqual(`${check} ${total} ${await idle.run(TOTAL)}`, "ok 60000 60000", name);
+          states.add(moves);
+        }
+      } finally {
+        isBusy = false;
+        await writing;
+      }
+      await sees(idle, MOVES, await writer.run(MOVES));
+    }
+  },
+
+  async "a reader keeps its state, and delays only its own database"({ owner, standby, create }) {
+    for (const mode of rotating("long reader", ["delete", "wal"] as const, 1)) {
+      await script(owner.directory, `mkdir ${mode}`);
+      const [opened, , path] = await create(`${mode}/app.db`, MODES[mode]);
+      await using writer = opened;
+      await using reader = new ShellConnection(path);
+      await reader.run("BEGIN; SELECT count(*) FROM sqlite_schema");
+      for (let count = 0; count < 30; count++) await writer.run(transfer(count));
+      await script(owner.directory, `echo 1 > ${mode}/later`);
+      await eventually(
+        "another file arrives",
+        () => Promise.resolve(existsSync(`${standby.directory}/${mode}/later`)),
+      );
+      strictEqual(await reader.run(MOVES), "0");
+      strictEqual(await reader.run(`COMMIT; ${MOVES}`), "30");
+    }
+  },
+
+  async "a reader sees the last commit while the owner's transaction is unfinished"(
+    { owner, standby, create },
+  ) {
+    const [opened, , path] = await create("unfinished.db", MODES.delete);
+    await using writer = opened;
+    await writer.run("PRAGMA cache_size = 2; BEGIN; UPDATE account SET balance = 0, note = randomblob(3000)");
+    await script(owner.directory, "sync .; touch marker; sync .");
+    await eventually("the journal arrives", () => Promise.resolve(existsSync(`${standby.directory}/marker`)));
+    await using reader = new ApswConnection(path);
+    strictEqual(await reader.run(TOTAL), "60000");
+    await script(standby.directory, `sqlite3 ${path} '.backup ${standby.cluster.directory}/unfinished.db'`);
+    strictEqual(
+      await sqlite(`${standby.cluster.directory}/unfinished.db`, `PRAGMA integrity_check; ${TOTAL}`),
+      "ok\n60000",
+    );
+    await writer.run("COMMIT");
+    await sees(reader, TOTAL, "0");
+  },
+
+  async "an idle connection follows a database whose WAL comes and goes, or that is replaced"(
+    { owner, create },
+  ) {
+    const [writer, original, path] = await create("closed.db", MODES.wal);
+    await writer[Symbol.asyncDispose]();
+    await eventually("the WAL is gone", () => Promise.resolve(!existsSync(`${path}-wal`)));
+    await using reader = new ShellConnection(path);
+    for (const count of [1, 2]) {
+      await using again = new ShellConnection(original);
+      await again.run(transfer(count));
+      await sees(reader, MOVES, `${count}`);
+    }
+    await script(owner.directory, `cp closed.db new; mv new closed.db; sqlite3 closed.db '${transfer(3)}'`);
+    await sees(reader, MOVES, "3");
+  },
+
+  async "a takeover does not wait for a reader"({ owner, standby, create }) {
+    await script(owner.directory, "mkdir old");
+    const [writer, , path] = await create("old/app.db", MODES.delete);
+    await using reader = new ShellConnection(path);
+    await reader.run("BEGIN; SELECT count(*) FROM sqlite_schema");
+    await writer.run(transfer(1));
+    await writer[Symbol.asyncDispose]();
+    await script(owner.directory, "mv old new; touch moved");
+    await eventually("another file arrives", () => Promise.resolve(existsSync(`${standby.directory}/moved`)));
+    strictEqual(await reader.run("SELECT moves FROM account WHERE rowid = 8"), "0");
+    await owner.stop();
+    await standby.logged(/Mounted/);
+    await rejects(reader.run(MOVES), /I\/O error|malformed/);
+    strictEqual(await sqlite(`${standby.directory}/new/app.db`, `${MOVES}; ${TOTAL}`), "1\n60000");
+    ok(!existsSync(`${standby.directory}/old`));
+    doesNotMatch(standby.log, /set-aside|Cannot update/);
+  },
+};
+
+Deno.test("mount --files: SQLite reads on a standby", { ignore }, async (t) => {
+  await using cluster = await ProcessCluster.start(1);
+  await using owner = await MountProcess.start(cluster, "files", { isFilesOnly: true, directory: "a" });
+  await using standby = new MountProcess(cluster, "files", { isFilesOnly: true, directory: "b" });
+  await standby.logged(/Waiting as a standby/);
+  const create: Pair["create"] = async (name, settings) => {
+    const writer = new ShellConnection(`${owner.directory}/${name}`);
+    await writer.run(`${settings}; ${CREATE}`);
+    const path = `${standby.directory}/${name}`;
+    await eventually("the table arrives", async () => await sqlite(path, TOTAL).catch(() => "") === "60000");
+    return [writer, `${owner.directory}/${name}`, path];
+  };
+  for (const [name, run] of Object.entries(CASES)) await t.step(name, () => run({ owner, standby, create }));
+});

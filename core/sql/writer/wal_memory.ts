@@ -146,8 +146,18 @@ export class WalMemory implements EngineFile {
       this.#header.set(bytes, offset);
     } else {
       const frame = Math.floor((offset - WAL_HEADER_BYTES) / this.#frameBytes);
-      const isHeader = (offset - WAL_HEADER_BYTES) % this.#frameBytes === 0;
-      if ((isHeader && !this.#noteHeader(bytes, frame)) || !this.#writeInFrame(bytes, offset, frame)) {
+      const start = offset - this.#offsetOf(frame);
+      assert(
+        start === 0 ? bytes.length >= FRAME_HEADER_BYTES : start >= FRAME_HEADER_BYTES,
+        () =>
+          `SQLite wrote ${bytes.length} bytes at offset ${offset} of the WAL, which is part of a frame header`,
+      );
+      const isAdmitted = this.#admit(frame);
+      if (!isAdmitted) [this.exceeded, this.shortage] = ["transaction_bytes", undefined];
+      if (
+        !isAdmitted || start === 0 && !this.#noteHeader(bytes, frame) ||
+        !this.#writeInFrame(bytes, offset, frame)
+      ) {
         // The header of a commit frame may have been written without its page.
         this.#writtenFrames = this.#committedFrames;
         return false;
@@ -189,12 +199,8 @@ export class WalMemory implements EngineFile {
     return (count + 1) * this.pageSize <= spill.transactionBytesMax;
   }
 
-  /** SQLite writes each frame's header before its page. A header with a nonzero database size marks a commit. */
+  /** A header with a nonzero database size marks a commit. Its page may be written before or after it. */
   #noteHeader(header: Uint8Array, frame: number): boolean {
-    if (!this.#admit(frame)) {
-      [this.exceeded, this.shortage] = ["transaction_bytes", undefined];
-      return false;
-    }
     const pageCount = readUint32(header, 4);
     const fits = this.isWithinQuota ??
       (this.onlyDeletes || pageCount <= Math.max(this.pageCountMax, this.#pageCount));

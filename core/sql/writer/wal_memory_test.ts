@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { MemoryTemporaryDisk } from "../../../tests/support/temporary_disk.ts";
+import { SpillSpace } from "../spill_space.ts";
 import { WalMemory } from "./wal_memory.ts";
 
 const PAGE = 512;
@@ -108,4 +110,25 @@ Deno.test("the WAL is never emptied before its frames are delivered", () => {
   writeFrame(wal, 0, 1, 1, 1);
   wal.commit();
   assert.throws(() => wal.truncate(0), /before its frames are delivered/);
+});
+
+Deno.test("a frame's page may precede its header, as in SQLite 3.55, also where a transaction starts to spill", () => {
+  const wal = new WalMemory(PAGE, 1, 10_000 * PAGE, 0);
+  const limits = { spillAfterBytes: 2 * PAGE, transactionBytesMax: 100 * PAGE } as never;
+  wal.spill = {
+    space: new SpillSpace(new MemoryTemporaryDisk(), limits),
+    afterBytes: 2 * PAGE,
+    transactionBytesMax: 4 * PAGE,
+  };
+  for (let frame = 0; frame < 4; frame++) {
+    wal.write(new Uint8Array(PAGE).fill(10 + frame), 32 + frame * FRAME + 24);
+    wal.write(
+      Uint8Array.of(0, 0, 0, frame + 1, 0, 0, 0, frame === 3 ? 4 : 0, ...Array(16).fill(0)),
+      32 + frame * FRAME,
+    );
+  }
+  wal.commit();
+  const [spilled, page] = [wal.spilledPages(), new Uint8Array(PAGE)];
+  for (let at = 0; at < 4; at++) assert.deepEqual([spilled.read(at, page), page[0]], [at + 1, 10 + at]);
+  assert.throws(() => wal.write(new Uint8Array(8), 32), /part of a frame header/);
 });

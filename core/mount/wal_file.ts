@@ -14,10 +14,9 @@ import { NotPermitted, SideFile } from "./side_file.ts";
 import { uint32At } from "./sqlite_format/file_bytes.ts";
 import { WalCommits } from "./sqlite_format/wal_commits.ts";
 import {
-  checksumBefore,
   FRAME_HEADER_BYTES,
   FrameHeader,
-  sealFrame,
+  sealedHeader,
   WAL_HEADER_BYTES,
   WalHeader,
   WalLayout,
@@ -304,11 +303,8 @@ export class WalFile extends SideFile {
   /** Gives every committed frame its salt and checksum. */
   async #seal(): Promise<void> {
     while (this.#sealed < this.#committed) {
-      const start = this.#startOf(this.#sealed);
-      const { layout } = this.#commits;
-      const frame = this.stored(start, layout.frameBytes);
-      sealFrame(frame, this.stored(0, WAL_HEADER_BYTES), checksumBefore(this.storage, layout, this.#sealed));
-      this.storage.writeAt(frame.subarray(0, FRAME_HEADER_BYTES), start);
+      const header = sealedHeader(this.storage, this.#commits.layout, this.#sealed);
+      this.storage.writeAt(header, this.#startOf(this.#sealed));
       if (++this.#sealed % FRAMES_PER_TURN === 0) await sleep(this.#remote.lease.ports.clock, 0);
     }
   }

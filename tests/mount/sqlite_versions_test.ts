@@ -81,7 +81,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
           await stack.use(writer).run(`PRAGMA ${setting}; PRAGMA journal_mode = WAL`);
         }
         await writers[0]!.run(`DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS orders; ${SCHEMA}`);
-        const steps = isNamed ? [...STEPS, WITHOUT_CHECKSUMS, ...STEPS] : STEPS;
+        const steps = writers.length > 1 ? [...STEPS, WITHOUT_CHECKSUMS, ...STEPS.toReversed()] : STEPS;
         const stored = isNamed ? () => mount.stored(CONTENT) : () => unnamedContent(mount, "app.db");
         await checkSteps(mount, writers, steps, stored).catch((cause) => {
           throw new Error(`${mount.database}, ${name}:\n${mount.log}`, { cause });

@@ -88,6 +88,18 @@ export class WalCommits {
     }
   }
 
+  /**
+   * Returns the first committed frame that SQLite left without a checksum for good, if any. A transaction that adds its
+   * checksums later has first invalidated one that it had written.
+   */
+  firstOmission(wal: ReadableFile): number | undefined {
+    const frame = this.#validCount;
+    return frame < this.#count &&
+        isZeros(saltOf(bytesAt(wal, this.layout.startOf(frame), FRAME_HEADER_BYTES)))
+      ? frame
+      : undefined;
+  }
+
   accept(last: number): void {
     this.#count = last + 1;
     this.#startTransaction();

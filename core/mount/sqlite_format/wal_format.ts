@@ -76,6 +76,13 @@ export function sealFrame(frame: Uint8Array, walHeader: Uint8Array, previous: Ui
   frame.set(frameChecksum(frame, walHeader, previous), FrameHeader.checksum);
 }
 
+/** Returns the header that makes a frame valid, if the frames before it are. */
+export function sealedHeader(wal: ReadableFile, layout: WalLayout, frame: number): Uint8Array {
+  const bytes = bytesAt(wal, layout.startOf(frame), layout.frameBytes);
+  sealFrame(bytes, bytesAt(wal, 0, WAL_HEADER_BYTES), checksumBefore(wal, layout, frame));
+  return bytes.subarray(0, FRAME_HEADER_BYTES);
+}
+
 /** Whether SQLite's recovery would accept a frame that follows valid ones. */
 export function isValidFrame(frame: Uint8Array, walHeader: Uint8Array, previous: Uint8Array): boolean {
   if (uint32At(frame, FrameHeader.page) === 0 || !hasCurrentSalt(frame, walHeader)) return false;

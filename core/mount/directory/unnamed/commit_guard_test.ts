@@ -56,13 +56,23 @@ Deno.test("only the write that finishes a commit frame waits, wherever the kerne
       }
     }
     const at = wal.length - FRAME_BYTES;
-    const header = wal.subarray(at, at + 24);
     ok(!await waits(files, () => files.write("db-wal", at, wal.subarray(at))));
-    // SQLite writes the salt and the checksum last if the transaction has overwritten a frame.
+
+    // SQLite writes the salts and the checksums last if the transaction has overwritten a frame.
     files.handle++;
-    ok(await waits(files, () => files.write("db-wal", at, wal.slice(at).fill(0, 8, 24))));
-    ok(await waits(files, () => files.write("db-wal", at, header)));
-    ok(!await waits(files, () => files.write("db-wal", at, header)));
+    const first = ends[0]!;
+    await files.put("spilled-wal", wal.subarray(0, first + FRAME_BYTES));
+    await files.write("spilled-wal", first + 24, BYTE.map(() => ~wal[first + 24]!));
+    const last = ends[1]! - FRAME_BYTES;
+    const unsealed = wal.slice(first + FRAME_BYTES, ends[1]).fill(0, -FRAME_BYTES + 8, -512);
+    ok(await waits(files, () => files.write("spilled-wal", first + FRAME_BYTES, unsealed)));
+    ok(await waits(files, () => files.write("spilled-wal", last, wal.subarray(last, last + 24))));
+    ok(!await waits(files, () => files.write("spilled-wal", last, wal.subarray(last, last + 24))));
+
+    // An old version omits a checksum, and the next commit continues from another one.
+    await files.put("omitted-wal", wal.slice(0, ends[1]).fill(0, last + 8, last + 24));
+    ok(await waits(files, () => files.write("omitted-wal", at, wal.slice(at).fill(1, 16, 24))));
+    deepStrictEqual(a.disk.bytes("omitted-wal"), wal);
   }));
 
 Deno.test("the end of a journal waits, unless the journal is excluded or could not roll anything back", () =>

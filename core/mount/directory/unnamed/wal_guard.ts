@@ -10,6 +10,7 @@ import {
   FrameHeader,
   hasCurrentSalt,
   saltOf,
+  sealedHeader,
   WAL_HEADER_BYTES,
   WalLayout,
 } from "../../sqlite_format/wal_format.ts";
@@ -29,6 +30,8 @@ interface Wal {
   commits: WalCommits | undefined;
   /** The lowest offset of a write that no call has waited for. */
   unawaitedAt: number;
+  /** The first frame whose checksum the mount must supply, once SQLite has omitted one in this generation. */
+  unsealed: number | undefined;
 }
 
 export interface WalGuardDeps {
@@ -77,7 +80,14 @@ export class WalGuard {
     const countBefore = commits.count;
     const sealed = change === "checksums" && hasSalt(opened, commits) ? countBefore - 1 : undefined;
     const last = acceptCommits(opened, commits, at, end, file.handle) ?? sealed;
-    if (last !== undefined) return this.#commit(file, entry, commits.layout.startOf(last));
+    if (wal.unsealed !== undefined) {
+      wal.unsealed = at < WAL_HEADER_BYTES ? undefined : Math.min(wal.unsealed, commits.layout.frameAt(at));
+    }
+    if (last !== undefined) {
+      wal.unsealed ??= commits.firstOmission(opened);
+      if (wal.unsealed !== undefined) this.#seal(file, entry, commits);
+      return this.#commit(file, entry, commits.layout.startOf(last));
+    }
     if (wasAwaited && commits.count > countBefore) wal.unawaitedAt = Infinity;
     return paced;
   }
@@ -135,6 +145,20 @@ export class WalGuard {
     );
   }
 
+  /** A successor's recovery would stop at a frame without a checksum, and at the later ones that continue from it. */
+  #seal(file: GuardedFile, entry: Entry, { layout, count }: WalCommits): void {
+    const { tracker, tree } = this.#deps;
+    const wal = this.#stateOf(entry);
+    using opened = tree.copy.disk.open(entry.paths[0]!, "write");
+    for (let frame = wal.unsealed!; frame < count; frame++) {
+      const [at, header] = [layout.startOf(frame), sealedHeader(opened, layout, frame)];
+      tracker.withoutPacing(() =>
+        tracker.forceWrite(file, at, header.length, () => opened.writeAt(header, at))
+      );
+    }
+    wal.unsealed = count;
+  }
+
   async #commit(file: GuardedFile, entry: Entry, frameAt: number): Promise<void> {
     const wal = this.#stateOf(entry);
     try {
@@ -147,7 +171,7 @@ export class WalGuard {
   }
 
   #stateOf(entry: Entry): Wal {
-    const wal = this.#wals.get(entry) ?? { commits: undefined, unawaitedAt: Infinity };
+    const wal = this.#wals.get(entry) ?? { commits: undefined, unawaitedAt: Infinity, unsealed: undefined };
     this.#wals.set(entry, wal);
     if (!entry.hasUnsentChanges) wal.unawaitedAt = Infinity;
     return wal;

@@ -38,7 +38,8 @@ export const MOUNT = clientCommand({
   ],
   notes:
     `A commit succeeds only after a majority of nodes has it. With --files, that holds for every SQLite database
-that is not excluded. Without it, only the named databases leave the local disk.
+that is not excluded, unless it has no journal, no syncs and no unlocks; the mount warns about such a database.
+Without --files, only the named databases leave the local disk.
 Run the same command on a second machine: it waits, and takes over if the first one fails.
 Without a command, the mount stays in the foreground. With one, it exits with the command's exit code.
 

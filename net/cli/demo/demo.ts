@@ -29,7 +29,7 @@ export const DEMO = command({
     },
     ...PORTS,
     { kind: "boolean", name: "stay", default: true, help: "keep the cluster running after the demo" },
-    ...STORAGE,
+    ...STORAGE.map((spec) => ({ ...spec, isHidden: true })),
     CONFIG,
   ],
   examples: ["walraft demo"],

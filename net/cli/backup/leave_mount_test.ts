@@ -15,7 +15,7 @@ Deno.test("a backup replaces a placeholder only if it is unmounted, has no other
   Deno.writeTextFileSync(record, "");
   await ClientCluster.with(1, "CREATE TABLE t (x)", async ({ client, cluster, db }) => {
     const find = () =>
-      findLocalPlace("main", path, undefined, { client, signal: new AbortController().signal } as never);
+      findLocalPlace("main", path, "linearizable", { client, signal: new AbortController().signal } as never);
     const mounted = await MountedFile.open(cluster.node(1));
     await rejects(find(), /main is mounted; stop the standbys/);
     await mounted.release();

@@ -160,11 +160,13 @@ export class WalCommits {
     this.#fresh.add(at, end);
   }
 
-  /** A rewrite that changes nothing must not make every later frame be checked again. */
+  /**
+   * A rewrite that changes nothing must not make every later frame be checked again. Only the next frame's checksum
+   * shows that, because a valid commit frame can replace a valid frame that was abandoned.
+   */
   #recheck(wal: ReadableFile, frame: number): void {
-    const isIntact = [frame, frame + 1].every((each) =>
-      each === this.#validCount || this.#validFrame(wal, each)
-    );
+    const isIntact = frame + 1 < this.#validCount &&
+      [frame, frame + 1].every((each) => this.#validFrame(wal, each));
     if (!isIntact) this.#validCount = frame;
   }
 

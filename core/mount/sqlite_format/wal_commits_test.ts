@@ -1,13 +1,21 @@
 /** Replays the WAL bytes of native SQLite's transactions in random pieces and order, on both kinds of database. */
-import { ok } from "node:assert/strict";
+import { ok, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { withMachines } from "../../../tests/support/directory_machine.ts";
 import { MemoryMounts } from "../../../tests/support/memory_mounts.ts";
-import { FRAME_BYTES, inSqlite, PAGE_BYTES, PAGER } from "../../../tests/support/mounted_pager.ts";
+import {
+  FRAME_BYTES,
+  inSqlite,
+  PAGE_BYTES,
+  PAGER,
+  WAL_HEADER,
+} from "../../../tests/support/mounted_pager.ts";
 import { rotatingSeeds, sized } from "../../../tests/support/rotation.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { sealFrame } from "./wal_format.ts";
+import type { WalFile } from "../wal_file.ts";
 
 interface Step {
   readonly sql: string;
@@ -34,6 +42,7 @@ function script(random: SeededRandom) {
 /** With a small cache, SQLite writes frames in the middle of a transaction, and overwrites them. */
 function record(file: Uint8Array, random: SeededRandom): Step[] {
   return inSqlite(file, (database, path) => {
+    database.function("randomblob", (length) => random.bytes(length as number));
     database.exec("PRAGMA cache_size = 2");
     return script(random).map((sql) => {
       database.exec(sql);
@@ -117,7 +126,7 @@ Deno.test("a named database commits exactly SQLite's transactions, in any order 
       if (committed !== undefined) {
         ok(Buffer.from(committed).equals(cluster.file), `seed ${seed}: a commit is missing`);
       }
-      if (!sql.includes("checkpoint") || pager.side("wal").size === 0 || cluster.version === 1) continue;
+      if (!sql.includes("checkpoint") || !(pager.side("wal") as WalFile).hasCommits) continue;
       for (let at = 0; at < cluster.file.length; at += PAGE_BYTES) {
         await pager.database.write(at, cluster.file.subarray(at, at + PAGE_BYTES), PAGER);
       }
@@ -143,3 +152,26 @@ Deno.test("an unnamed database waits once SQLite's transaction is whole, in any 
       }
     }
   }));
+
+Deno.test("a commit counts on top of an abandoned frame that has the same page", async () => {
+  for (const [order, abandoned] of [[[0, 24], 1], [[24, 0], 1], [[0, 24], 2]] as const) {
+    const cluster = new MemoryMounts();
+    const pager = await cluster.connect("wal");
+    const wal = pager.side("wal");
+    await wal.write(0, WAL_HEADER, PAGER);
+    const write = async (frame: number, pageCount: number) => {
+      const bytes = Buffer.alloc(FRAME_BYTES, 7);
+      bytes.writeUInt32BE(5, 0);
+      bytes.writeUInt32BE(pageCount, 4);
+      const start = 32 + frame * FRAME_BYTES;
+      sealFrame(bytes, WAL_HEADER, await wal.read(frame === 0 ? 24 : start - FRAME_BYTES + 16, 8));
+      for (const at of order) {
+        await wal.write(start + at, bytes.subarray(at, at === 0 ? 24 : undefined), PAGER);
+      }
+    };
+    for (let frame = 0; frame < abandoned; frame++) await write(frame, 0);
+    strictEqual(cluster.version, 1);
+    await write(0, cluster.file.length / PAGE_BYTES);
+    strictEqual(cluster.version, 2);
+  }
+});

@@ -1,0 +1,148 @@
+import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { type DirectoryMachine, withMachines } from "../../../../tests/support/directory_machine.ts";
+import type { GuardedFiles } from "../../../../tests/support/guarded_files.ts";
+import { sized } from "../../../../tests/support/rotation.ts";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import {
+  putSnapshot,
+  snapshotsAfter,
+  TABLE,
+  UNFINISHED,
+} from "../../../../tests/support/sqlite_snapshots.ts";
+import { CHUNK_BYTES } from "../stored_format.ts";
+
+const PARTS = ["dir/db", "dir/db-journal", "dir/db-wal"];
+const RUNNING = { aborted: false };
+
+function stateOf({ disk }: DirectoryMachine) {
+  return PARTS.map((path) => disk.status(path) && createHash("md5").update(disk.bytes(path)).digest("hex"))
+    .join();
+}
+
+async function changeRandomly(files: GuardedFiles, random: SeededRandom) {
+  const path = random.pick(PARTS);
+  const bytes = () => new Uint8Array(random.integer(1, CHUNK_BYTES)).fill(random.integer(1, 255));
+  if (files.disk.status(path) === undefined) return await files.put(path, bytes());
+  await random.pick([
+    () => files.write(path, random.integer(0, 4 * CHUNK_BYTES), bytes()),
+    () => files.write(path, random.integer(0, 4 * CHUNK_BYTES), bytes()),
+    () => files.truncate(path, random.pick([0, random.integer(1, 2 * CHUNK_BYTES)])),
+    () => files.remove(path),
+    () => files.rename(path, "moved"),
+    () => files.disk.status("moved") ? files.rename("moved", path) : undefined,
+    () =>
+      files.rename("dir", "other").then(() => files.put("dir/db", bytes())).then(() => clear(files, "other")),
+  ])();
+}
+
+async function clear(files: GuardedFiles, directory: string) {
+  for (const [name] of [...files.disk.list(directory)]) {
+    await files.rename(`${directory}/${name}`, `old-${name}`);
+  }
+  await files.remove(directory);
+}
+
+Deno.test("a reader's files are from one instant and stay so, while the owner changes them between any two queries", async () => {
+  for (let seed = 1; seed <= sized(2, 40); seed++) {
+    await withMachines(async (owner, standby) => {
+      const random = new SeededRandom(seed);
+      const files = await owner.mount();
+      await files.put("dir/db", "first");
+      const states = new Set<string>();
+      files.onChange = () => states.add(stateOf(owner));
+      const change = async () => {
+        for (let count = 0; count < 3; count++) await changeRandomly(files, random);
+        await files.put("count", `${states.size}`);
+        await files.guard.sync();
+      };
+      await change();
+      await standby.prepare();
+      const { readers } = standby.directory;
+      for (let round = 0; round < 6; round++) {
+        let changesLeft = 4;
+        standby.beforeQuery = () => changesLeft-- > 0 && change();
+        await standby.follow();
+        changesLeft = random.integer(0, 2);
+        ok(await readers.begin("dir/db", RUNNING));
+        standby.beforeQuery = () => {};
+        const seen = stateOf(standby);
+        ok(states.has(seen), `Seed ${seed}, round ${round}`);
+        await change();
+        await standby.follow();
+        strictEqual(stateOf(standby), seen, `Seed ${seed}`);
+        strictEqual(standby.disk.text("count"), owner.disk.text("count"));
+        readers.end("dir/db");
+        if (random.chance(0.5)) {
+          await readers.begin("dir/db", RUNNING);
+          strictEqual(stateOf(standby), stateOf(owner), `Seed ${seed}`);
+          readers.end("dir/db");
+        }
+        await standby.follow();
+        deepStrictEqual(standby.disk.describe(), owner.disk.describe(), `Seed ${seed}`);
+      }
+      deepStrictEqual([standby.kept, standby.log], [{}, ""]);
+    });
+  }
+});
+
+Deno.test("during an outage, a reader waits only if its files are from several instants", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    for (const path of ["quiet", "dir/db"]) await files.put(path, "1");
+    await files.guard.sync();
+    await standby.prepare();
+    const { readers } = standby.directory;
+    await readers.begin("quiet", RUNNING);
+    await files.put("quiet", "2");
+    standby.beforeQuery = () => files.write("dir/db", 0, Uint8Array.of(7)).then(() => files.guard.sync());
+    await standby.follow();
+    readers.end("quiet");
+
+    standby.beforeQuery = () => Promise.reject(new Error("no leader"));
+    ok(await readers.begin("quiet", RUNNING));
+    const canceled = { aborted: false };
+    const waits = [canceled, RUNNING].map((signal) => readers.begin("dir/db", signal));
+    await standby.sleep(1_000);
+    match(standby.log, /^(A reader of dir\/db waits for the cluster: no leader\n){2}$/);
+    canceled.aborted = true;
+    strictEqual(await waits[0], false);
+    standby.beforeQuery = () => {};
+    ok(await waits[1]);
+
+    // A takeover overrides both readers.
+    await owner.stop();
+    await standby.own();
+    deepStrictEqual(standby.disk.describe(), owner.disk.describe());
+    strictEqual(await readers.begin("quiet", RUNNING), false);
+  }));
+
+Deno.test("a reader sees the pages of a hot journal, and a new change counter for each change", () =>
+  withMachines(async (owner, standby) => {
+    const [before, during, after] = snapshotsAfter([
+      `PRAGMA locking_mode = EXCLUSIVE; ${TABLE}`,
+      `UPDATE t SET n = 1; ${UNFINISHED}`,
+      "ROLLBACK",
+    ]);
+    const files = await owner.mount();
+    await standby.prepare().catch(() => {});
+    const view = standby.directory.readers.newView("app.db");
+    const read = async (snapshot: typeof before) => {
+      await putSnapshot(files, snapshot!);
+      await files.guard.sync();
+      await standby.follow();
+      deepStrictEqual([await view.update(), await view.update()], [true, false]);
+      const bytes = standby.disk.bytes("app.db").slice(0, after!["app.db"]!.length);
+      for (const [at, end] of [[0, 5_000], [5_000, bytes.length]] as const) {
+        view.amend(at, bytes.subarray(at, end));
+      }
+      return bytes;
+    };
+    const first = await read(before);
+    deepStrictEqual([first, view.hidesJournal], [before!["app.db"], false]);
+    const second = await read(during);
+    deepStrictEqual([second.subarray(100), view.hidesJournal], [after!["app.db"]!.subarray(100), true]);
+    strictEqual(before!["app.db"]![27], after!["app.db"]![27]);
+    notStrictEqual(second[27], first[27]);
+    strictEqual(second[27], second[95]);
+  }));

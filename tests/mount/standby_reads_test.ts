@@ -1,6 +1,6 @@
 /** SQLite's readers on a standby, while the owner writes. Every transaction keeps the total of the balances. */
 import { doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { rotating } from "../support/rotation.ts";
 import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
@@ -120,6 +120,28 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     }
     await script(owner.directory, `cp closed.db new; mv new closed.db; sqlite3 closed.db '${transfer(3)}'`);
     await sees(reader, MOVES, "3");
+  },
+
+  async "a backup in steps ends although the WAL has no frames"({ owner, standby, create }) {
+    const [writer, original, path] = await create("frameless.db", MODES.wal);
+    await script(owner.directory, "head -c 32 frameless.db-wal > header");
+    await writer[Symbol.asyncDispose]();
+    const copy = `${standby.cluster.directory}/frameless.db`;
+    for (const [prepare, size] of [["true", undefined], [`mv header ${original}-wal`, 32]] as const) {
+      await script(owner.directory, prepare);
+      await eventually(
+        "the WAL has its size",
+        () => Promise.resolve(statSync(`${path}-wal`, { throwIfNoEntry: false })?.size === size),
+      );
+      await script(standby.directory, `rm -f ${copy}*; timeout 60 sqlite3 ${path} '.backup ${copy}'`);
+      strictEqual(await sqlite(copy, TOTAL), "60000");
+    }
+    // The WAL is empty before and after each change, so only its substitute can show that the cache is outdated.
+    await using reader = new ApswConnection(path);
+    for (const count of [1, 2]) {
+      await sqlite(original, `${transfer(count)}; PRAGMA wal_checkpoint(TRUNCATE)`);
+      await sees(reader, MOVES, `${count}`);
+    }
   },
 
   async "a takeover does not wait for a reader"({ owner, standby, create }) {

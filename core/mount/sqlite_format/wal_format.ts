@@ -55,6 +55,19 @@ export function hasWalMagic(header: Uint8Array): boolean {
   return (uint32At(header, WalHeader.magic) & ~1) === WAL_MAGIC;
 }
 
+/** Returns the valid header of a WAL that has no frames. */
+export function walHeaderFor(pageSize: number, salt: bigint): Uint8Array {
+  const header = Buffer.alloc(WAL_HEADER_BYTES);
+  header.writeUInt32BE(WAL_MAGIC, WalHeader.magic);
+  header.writeUInt32BE(WAL_VERSION, WalHeader.version);
+  header.writeUInt32BE(pageSize, WalHeader.pageSize);
+  header.writeBigUInt64BE(salt, WalHeader.salt);
+  const [first, second] = addToChecksum([0, 0], header.subarray(0, WalHeader.checksum), true);
+  header.writeUInt32BE(first, WalHeader.checksum);
+  header.writeUInt32BE(second, WalHeader.checksum + 4);
+  return header;
+}
+
 export function saltOf(frame: Uint8Array): Uint8Array {
   return frame.subarray(FrameHeader.salt, FrameHeader.checksum);
 }

@@ -1,4 +1,6 @@
+import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import { RangeLocks } from "../../../core/mount/range_locks.ts";
+import { WAL_HEADER_BYTES, walHeaderFor } from "../../../core/mount/sqlite_format/wal_format.ts";
 import { Caching } from "../fuse/replies.ts";
 import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
 import { Errno, hasErrno, Open, type RawText, SystemError } from "../system/libc.ts";
@@ -25,26 +27,37 @@ export class SideInode implements Inode, OpenFile {
   readonly locks: RangeLocks = new RangeLocks();
   readonly caching: number = Caching.fresh;
   readonly #root: Descriptor;
-  readonly #isHidden: () => boolean;
+  readonly #views: () => CommittedView[];
   #status: FileStatus;
+  /** A new salt in a substitute WAL makes SQLite drop its cached pages. */
+  #salt = 1n;
 
-  /** @param status gives the owner and the mode until the file exists */
+  /**
+   * @param status gives the owner and the mode until the file exists
+   * @param views returns the views of the database while SQLite has locked it
+   */
   constructor(
     readonly id: number,
     readonly path: RawText,
     root: Descriptor,
     status: FileStatus,
-    isHidden: () => boolean,
+    views: () => CommittedView[],
     readonly forget: () => void,
   ) {
     this.#root = root;
     this.#status = status;
-    this.#isHidden = isHidden;
+    this.#views = views;
+  }
+
+  /** Call when the database has changed, before the kernel drops its cache. */
+  noteChange(): void {
+    this.#salt++;
   }
 
   status(): FileStatus {
     using file = this.#open(Open.PATH);
-    return this.#status = file?.status() ?? { ...this.#status, size: 0, blocks: 0 };
+    const status = this.#status = file?.status() ?? { ...this.#status, size: 0, blocks: 0 };
+    return { ...status, size: this.#substituteFor(file)?.length ?? status.size };
   }
 
   open(flags: number): OpenFile {
@@ -53,6 +66,8 @@ export class SideInode implements Inode, OpenFile {
 
   read(at: number, length: number): Uint8Array {
     using file = this.#open(Open.RDONLY);
+    const substitute = this.#substituteFor(file);
+    if (substitute !== undefined) return substitute.subarray(at, at + length);
     const bytes = new Uint8Array(length);
     return bytes.subarray(0, file?.readAt(bytes, at) ?? 0);
   }
@@ -77,7 +92,19 @@ export class SideInode implements Inode, OpenFile {
 
   close(): void {}
 
+  /**
+   * Returns the content to show for a WAL that is in use and has no frames. Without a header, a read-only connection
+   * assumes a change before each transaction, so a backup in steps restarts forever. With nothing after the header, it
+   * fails with `SQLITE_PROTOCOL`.
+   */
+  #substituteFor(file: Descriptor | undefined): Uint8Array | undefined {
+    const pageSize = this.path.endsWith("-wal") ? this.#views()[0]?.walPageSize : undefined;
+    if (pageSize === undefined || (file?.status().size ?? 0) > WAL_HEADER_BYTES) return undefined;
+    return Uint8Array.of(...walHeaderFor(pageSize, this.#salt), 0);
+  }
+
   #open(flags: number): Descriptor | undefined {
-    return this.#isHidden() ? undefined : openBelow(this.#root, this.path, flags);
+    const isHidden = this.path.endsWith("-journal") && this.#views().some((view) => view.hidesJournal);
+    return isHidden ? undefined : openBelow(this.#root, this.path, flags);
   }
 }

@@ -65,11 +65,10 @@ export class StandbyReads {
     const [database] = path.endsWith("-journal") ? [] : this.#lockedAt(databaseOf(path));
     const status = (file ?? database)?.status();
     if (status === undefined) throw new SystemError(Errno.NOENT);
-    const isHidden = (): boolean =>
-      path.endsWith("-journal") &&
-      this.#lockedAt(databaseOf(path)).some((inode) => this.#databases.get(inode)!.view.hidesJournal);
+    const views = (): CommittedView[] =>
+      this.#lockedAt(databaseOf(path)).map((inode) => this.#databases.get(inode)!.view);
     const side = this.#sides.get(path) ??
-      new SideInode(newId(), path, this.#root, status, isHidden, () => this.#sides.delete(path));
+      new SideInode(newId(), path, this.#root, status, views, () => this.#sides.delete(path));
     this.#sides.set(path, side);
     return side;
   }
@@ -182,6 +181,7 @@ export class StandbyReads {
       this.#followPath(file, view.path);
       if (!await view.update()) return;
       const sides = SIDES.flatMap((side) => this.#sides.get(`${view.path}-${side}`) ?? []);
+      for (const side of sides) side.noteChange();
       await Promise.all([file, ...sides].map(({ id }) => this.#channel.invalidate(id, 0, 0)));
     });
   }

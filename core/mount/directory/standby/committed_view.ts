@@ -1,6 +1,12 @@
 import { Buffer } from "node:buffer";
 import type { PageNumber } from "../../../base/ids.ts";
-import { addToChangeCounter, HEADER_BYTES, pageSizeOf, revisionOf } from "../../../pages/database_header.ts";
+import {
+  addToChangeCounter,
+  HEADER_BYTES,
+  isWalHeader,
+  pageSizeOf,
+  revisionOf,
+} from "../../../pages/database_header.ts";
 import { bytesAt } from "../../sqlite_format/file_bytes.ts";
 import { journalHeaderOf, savedPages } from "../../sqlite_format/journal_format.ts";
 import type { Path } from "../stored_format.ts";
@@ -27,6 +33,7 @@ export class CommittedView {
   #revision: Uint8Array | undefined;
   /** An owner with exclusive locking commits without changing them, so this is added to its change counter. */
   #counterOffset = 0;
+  #walPageSize: number | undefined;
 
   constructor(readonly path: Path, copy: WorkingCopy, turns: Turns) {
     this.#copy = copy;
@@ -35,6 +42,11 @@ export class CommittedView {
 
   get hidesJournal(): boolean {
     return this.#rollback !== undefined && this.#isCurrent;
+  }
+
+  /** The page size, if the database was in WAL mode at the last update. */
+  get walPageSize(): number | undefined {
+    return this.#walPageSize;
   }
 
   /** Call while the database is held. Returns whether its files have changed since the last call. */
@@ -50,6 +62,7 @@ export class CommittedView {
     const hasSameRevision = this.#revision !== undefined && Buffer.compare(revision, this.#revision) === 0;
     if (hasSameRevision && !isInWalMode(disk, this.path)) this.#counterOffset++;
     this.#revision = revision;
+    this.#walPageSize = isWalHeader(header) ? pageSizeOf(header) : undefined;
     return true;
   }
 

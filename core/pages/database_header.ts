@@ -42,6 +42,14 @@ export function emptyDatabasePage(pageSize: number): Uint8Array {
   return page;
 }
 
+/** Returns a page 1 that SQLite treats like an empty file, which has chosen neither WAL mode nor an encoding. */
+export function unwrittenDatabasePage(pageSize: number): Uint8Array {
+  const page = emptyDatabasePage(pageSize);
+  page[WRITE_VERSION_OFFSET] = page[READ_VERSION_OFFSET] = ROLLBACK_JOURNAL;
+  new DataView(page.buffer).setUint32(ENCODING_OFFSET, 0);
+  return page;
+}
+
 /** Reads the page size from a file's first 100 bytes. Returns undefined if it is not an SQLite database. */
 export function pageSizeOf(header: Uint8Array): number | undefined {
   if (header.length < HEADER_BYTES) return undefined;

@@ -106,6 +106,19 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     await sees(reader, TOTAL, "0");
   },
 
+  async "a database is empty until its first transaction commits"({ owner, standby }) {
+    await using writer = new ShellConnection(`${owner.directory}/first.db`);
+    await writer.run(`PRAGMA encoding = 'UTF-16le'; PRAGMA cache_size = 2; BEGIN; ${CREATE}`);
+    await script(owner.directory, "sync .; touch begun; sync .");
+    await eventually("the journal arrives", () => Promise.resolve(existsSync(`${standby.directory}/begun`)));
+    await using reader = new ApswConnection(`${standby.directory}/first.db`);
+    const tables = "SELECT count(*) FROM sqlite_schema";
+    strictEqual(await reader.run(tables), "0");
+    await writer.run("COMMIT");
+    await sees(reader, tables, "1");
+    strictEqual(await reader.run(TOTAL), "60000");
+  },
+
   async "an idle connection follows a database whose WAL comes and goes, or that is replaced"(
     { owner, create },
   ) {

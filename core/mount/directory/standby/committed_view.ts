@@ -6,6 +6,7 @@ import {
   isWalHeader,
   pageSizeOf,
   revisionOf,
+  unwrittenDatabasePage,
 } from "../../../pages/database_header.ts";
 import { bytesAt } from "../../sqlite_format/file_bytes.ts";
 import { journalHeaderOf, savedPages } from "../../sqlite_format/journal_format.ts";
@@ -18,6 +19,8 @@ import type { WorkingCopy } from "../working_copy.ts";
 interface Rollback {
   readonly pageSize: number;
   readonly offsets: ReadonlyMap<PageNumber, number>;
+  /** Whether the database was empty, so that the journal has no page 1. */
+  readonly wasEmpty: boolean;
 }
 
 /**
@@ -86,20 +89,20 @@ export class CommittedView {
     if (journalStateOf(disk, `${this.path}-journal`) !== "hot") return undefined;
     using journal = disk.open(`${this.path}-journal`, "read");
     const header = journalHeaderOf(journal);
-    // The first transaction of a database has no earlier state to show.
-    if (header === undefined || header.pageCount === 0) return undefined;
+    if (header === undefined) return undefined;
     const offsets = new Map<PageNumber, number>();
     for (const [page, , at] of savedPages(journal, header)) {
       await this.#turns.step();
       offsets.set(page, at);
     }
-    return { pageSize: header.pageSize, offsets };
+    return { pageSize: header.pageSize, offsets, wasEmpty: header.pageCount === 0 };
   }
 
   /** The file keeps its new size, because SQLite takes the page count from the restored header. */
   #restore(at: number, bytes: Uint8Array): void {
     if (!this.hidesJournal) return;
-    const { pageSize, offsets } = this.#rollback!;
+    const { pageSize, offsets, wasEmpty } = this.#rollback!;
+    if (wasEmpty) return bytes.set(unwrittenDatabasePage(pageSize).subarray(at, at + bytes.length));
     using journal = this.#copy.disk.open(`${this.path}-journal`, "read");
     for (let start = at - at % pageSize; start < at + bytes.length; start += pageSize) {
       const saved = offsets.get(start / pageSize + 1);

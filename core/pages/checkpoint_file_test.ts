@@ -202,3 +202,15 @@ function checkKept(disk: SimDisk, hasSums: boolean): void {
   deepStrictEqual([2, 3].map((pageNumber) => sums.get(pageNumber)), [sumOf(2), sumOf(3)]);
   sums.close();
 }
+
+Deno.test("copyPages() makes the checksum file's name durable before it creates the database file", async () => {
+  const disk = openDisk();
+  const syncedWith: boolean[][] = [];
+  const syncDirectory = disk.syncDirectory.bind(disk);
+  disk.syncDirectory = (path) => {
+    syncedWith.push([disk.exists(`${sumFile("main")}.tmp`), disk.exists("db/main.db")]);
+    return syncDirectory(path);
+  };
+  await copyPages(disk, LOG, copyOf({ pages: [1], pageCount: 1, keep: 0 }));
+  deepStrictEqual(syncedWith[0], [true, false]);
+});

@@ -21,3 +21,18 @@ Deno.test("a manifest that is written in parts has every file with its own hash"
       );
     }
   }));
+
+Deno.test("a manifest vouches for no stamp that has not lasted one tick of the file system's clock", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    await files.put("quiet", "1");
+    const savedPaths = () =>
+      a.disk.status(".walraft/manifest-1.json") &&
+      JSON.parse(a.disk.text(".walraft/manifest-1.json")).entries.map((entry: unknown[]) => entry.at(-1));
+    while (!savedPaths()?.includes("quiet")) {
+      await files.put("busy", "1");
+      await files.guard.sync();
+      await a.sleep(10);
+    }
+    deepStrictEqual(savedPaths(), ["quiet"]);
+  }));

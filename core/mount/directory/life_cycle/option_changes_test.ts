@@ -18,3 +18,17 @@ Deno.test("after a power loss, a copy of a newly named database is set aside if 
     await b.mount();
     deepStrictEqual(b.kept, { db: "new" });
   }));
+
+Deno.test("a copy of a newly named database stays while the cluster's files are incomplete", () =>
+  withMachines(async (a, b) => {
+    await (await b.mount()).put("db", "old");
+    await b.stop();
+    await a.mount();
+    await a.stop();
+    a.record = b.record = { ...FILES_RECORD, named: [{ path: "db", database: "named" }] };
+    await a.upload();
+    b.afterQuery = (_, rows) =>
+      JSON.parse(JSON.stringify(rows).replaceAll('isComplete\\":1', 'isComplete\\":0'));
+    await b.prepare().catch(() => {});
+    deepStrictEqual([b.disk.text("db"), b.kept], ["old", {}]);
+  }));

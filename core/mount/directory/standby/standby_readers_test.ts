@@ -146,3 +146,27 @@ Deno.test("a reader sees the pages of a hot journal, and a new change counter fo
     notStrictEqual(second[27], first[27]);
     strictEqual(second[27], second[95]);
   }));
+
+Deno.test("a snapshot overwrites no local edit, and a reader's file is set aside only after its transaction", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    await files.put("dir/db", "1");
+    await files.guard.sync();
+    await standby.prepare();
+    const { readers } = standby.directory;
+    await readers.begin("dir/db", RUNNING);
+    await files.write("dir/db", 0, new TextEncoder().encode("2"));
+    await files.guard.sync();
+    await standby.follow();
+    const { modifiedNs } = standby.disk.status("dir/db")!;
+    await standby.unmounted.write("dir/db", 0, new TextEncoder().encode("x"));
+    await standby.unmounted.change("dir/db", { modifiedNs });
+    // A second reader shares the first one's state.
+    await readers.begin("dir/db", RUNNING);
+    for (const _ of [1, 2]) {
+      deepStrictEqual([standby.disk.text("dir/db"), standby.kept], ["x", {}]);
+      readers.end("dir/db");
+    }
+    await readers.begin("dir/db", RUNNING);
+    deepStrictEqual([standby.disk.text("dir/db"), standby.kept], ["2", { "dir/db": "x" }]);
+  }));

@@ -1,6 +1,7 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { withMachines } from "../../../../tests/support/directory_machine.ts";
 import { FRAME_BYTES, sampleIndex } from "../../../../tests/support/mounted_pager.ts";
+import { snapshotsAfter, TABLE } from "../../../../tests/support/sqlite_snapshots.ts";
 
 Deno.test("an unlock waits if the WAL index covers a write that no call has waited for", () =>
   withMachines(async (a, _, { client }) => {
@@ -36,4 +37,21 @@ Deno.test("an unlock waits if the WAL index covers a write that no call has wait
     match((await a.lease!.ended).message, /did not recognize in time and cannot send, so the mount stops/);
     await a.sleep(1_000);
     ok(!hasReturned);
+  }));
+
+Deno.test("another connection's commit waits, also in reverse order or on top of a commit that SQLite abandoned", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    const start = snapshotsAfter([`PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; ${TABLE}`])[0]!;
+    const [first, second] = ["1", "2"].map((n) =>
+      snapshotsAfter([`UPDATE t SET n = ${n} WHERE n < 9`], start)[0]!["app.db-wal"]!
+    );
+    await files.put("db-wal", start["app.db-wal"]!);
+    files.handle++;
+    for (const wal of [first!, second!]) {
+      for (let end = wal.length; end > start["app.db-wal"]!.length; end -= FRAME_BYTES) {
+        await files.write("db-wal", end - FRAME_BYTES, wal.subarray(end - FRAME_BYTES, end));
+      }
+      strictEqual(files.guard.sync(), undefined);
+    }
   }));

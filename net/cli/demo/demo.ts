@@ -1,6 +1,6 @@
 import { checkPort, PORTS } from "../cluster/cluster.ts";
 import { command } from "../command.ts";
-import { STORAGE, tuningFlags } from "../../options/node/node_options.ts";
+import { HIDDEN_STORAGE, tuningFlags } from "../../options/node/node_options.ts";
 import { CONFIG } from "../../options/shared_options.ts";
 
 export interface DemoOptions {
@@ -29,7 +29,7 @@ export const DEMO = command({
     },
     ...PORTS,
     { kind: "boolean", name: "stay", default: true, help: "keep the cluster running after the demo" },
-    ...STORAGE.map((spec) => ({ ...spec, isHidden: true })),
+    ...HIDDEN_STORAGE,
     CONFIG,
   ],
   examples: ["walraft demo"],

@@ -378,12 +378,15 @@ export function checkClusterSecret({ clusterSecrets: [first] }: NodeTuning, chec
   );
 }
 
+/** For a command whose help omits these options. */
+export const HIDDEN_STORAGE: readonly OptionSpec[] = STORAGE.map((spec) => ({ ...spec, isHidden: true }));
+
 /**
  * Converts the user's options into flags that are passed to each node of a cluster. Secrets are excluded,
  * because flags are visible in process lists.
  */
 export function tuningFlags(reader: OptionReader): string[] {
-  const forwarded: readonly OptionSpec[] = [...PROVIDER, ...TUNING];
+  const forwarded: readonly OptionSpec[] = [...PROVIDER, ...TUNING, ...HIDDEN_STORAGE];
   const given = reader.given.filter(({ spec }) => forwarded.includes(spec));
   given.forEach(rejectStandardStream);
   // The node warns about these values.

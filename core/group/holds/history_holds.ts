@@ -66,7 +66,7 @@ export class HistoryHolds {
     this.#deps = deps;
     this.#reader = new SettingsReader(deps, {
       sql: SELECT_HOLDS,
-      onFailed: (facts) => deps.events.event("history_holds_unreadable", facts),
+      onUnreadable: (facts) => deps.events.event("history_holds_unreadable", facts),
       use: (rows: readonly HoldRow[]) => {
         this.#holds = Map.groupBy(rows.map((row) => toHold(row, deps.clusterId)), ({ database }) => database);
         if (rows.length <= ROWS_WITHOUT_PAUSE) return;

@@ -23,7 +23,7 @@ export class Records {
     this.#deps = deps;
     this.#reader = new SettingsReader(deps, {
       sql: SELECT_RECORDS,
-      onFailed: ({ error }) => this.#failure = error,
+      onFailed: (error) => this.#failure = error,
       use: (rows) => {
         this.#rows = new Map(rows);
         this.#failure = "";

@@ -29,7 +29,7 @@ export class Quotas {
     this.#deps = deps;
     this.#reader = new SettingsReader(deps, {
       sql: SELECT_QUOTAS,
-      onFailed: (facts) => deps.events.event("quotas_unreadable", facts),
+      onUnreadable: (facts) => deps.events.event("quotas_unreadable", facts),
       use: (rows: readonly QuotaRow[]) => {
         this.#rows = new Map(rows.map((row) => [row[0], row]));
       },

@@ -95,7 +95,7 @@ export class SystemTableList {
     this.code = new ModuleCode(deps);
     this.#reader = new SettingsReader(deps, {
       sql: FIRST,
-      onFailed: (facts) => deps.events.event("own_tables_unreadable", facts),
+      onUnreadable: (facts) => deps.events.event("own_tables_unreadable", facts),
       use: (rows) => {
         this.#first = rows[0]?.[0];
         return deps.onSystemTables(this.areInUse);

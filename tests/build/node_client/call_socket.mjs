@@ -218,7 +218,11 @@ test("mocks, tracing and fake timers that are installed later see every call", a
   channel("undici:request:create").unsubscribe(listener);
   deepStrictEqual([traced.at(-1), paths()], ["POST", ["tracing"]]);
   await reopen();
+  const clearReal = clearTimeout;
   context.mock.timers.enable();
+  // `fetch` must still clear the real timer of an idle connection, or that timer crashes after a garbage collection.
+  const clearFake = clearTimeout;
+  globalThis.clearTimeout = (timer) => (clearReal(timer), clearFake(timer));
   const late = rejects(db.query(ENDLESS, [], { timeoutMs: 20_000 }), { code: "timeout" });
   await db.query("SELECT 1");
   context.mock.timers.tick(20_000);

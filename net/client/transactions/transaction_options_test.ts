@@ -162,7 +162,7 @@ Deno.test("a malformed statement fails with invalid_argument, and the transactio
         ];
         await Promise.all([...calls, db.run(bad)].map((call) => rejects(call, invalid)));
       }
-      await tx.batch([{ sql: INSERT, params: null as never }]);
+      await tx.batch([{ sql: INSERT, params: null as never }, { sql: Object("SELECT 1") }]);
     });
     await rejects(db.batch([null as never]), invalid);
     await rejects(db.batch(INSERT as never), invalid);

@@ -111,9 +111,9 @@ export function toStatements(
  * @throws WalraftError invalid_argument
  */
 export function sqlOf(statement: string | Pick<SqlStatement, "sql">): string {
-  const sql = typeof statement === "string" ? statement : statement?.sql;
-  if (typeof sql !== "string") throw notAStatement(statement);
-  return sql;
+  const sql: unknown = typeof statement === "string" ? statement : statement?.sql;
+  if (typeof sql !== "string" && !(sql instanceof String)) throw notAStatement(statement);
+  return sql.valueOf();
 }
 
 function notAStatement(value: unknown): WalraftError {

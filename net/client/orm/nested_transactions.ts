@@ -10,6 +10,7 @@ import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import { isStartedBy, release, runAs } from "./callback_context.ts";
 import type { Target } from "./missing_database.ts";
 import { OuterReads, type Read } from "./outer_reads.ts";
+import { SCHEMA_QUERY, type SchemaRow } from "./undone_writes.ts";
 
 /**
  * How long a nested transaction may be idle while its parent's write waits. It may be awaiting that write, which then
@@ -54,6 +55,9 @@ export class Level {
   }
 }
 
+/** A read that may overlap a nested transaction, or else a call that may write, with its SQL if that is known. */
+type Access = Read | { readonly sql: string | undefined; readonly run?: undefined };
+
 /** Runs a statement through the ORM, so that the ORM logs it. */
 type RunLogged = (target: Target, sql: string) => Promise<unknown>;
 
@@ -89,17 +93,17 @@ export class NestedTransactions {
   /** Returns the target for the statements of a level's handle. */
   targetOf(handle: Level): Target {
     const tx = this.#tx;
-    const send = async <T>(call: () => Promise<T>, read?: Read): Promise<T> => {
-      return await this.#send(this.#levelOf(handle, true), call, read);
+    const send = async <T>(call: () => Promise<T>, access: Access): Promise<T> => {
+      return await this.#send(this.#levelOf(handle, true), call, access);
     };
     return {
       run: (text, params, options) => {
         const run = () => tx.run(text, params, options);
-        const isRead = this.#root.child !== undefined && typeof text === "string" &&
-          onlyReads([{ sql: text }]);
-        return send(run, isRead ? { sql: text, params, run } : undefined);
+        const sql = typeof text === "string" ? text : undefined;
+        const isRead = this.#root.child !== undefined && sql !== undefined && onlyReads([{ sql }]);
+        return send(run, isRead ? { sql, params, run } : { sql });
       },
-      batch: (statements, options) => send(() => tx.batch(statements, options)),
+      batch: (statements, options) => send(() => tx.batch(statements, options), { sql: undefined }),
     };
   }
 
@@ -207,7 +211,8 @@ export class NestedTransactions {
       level.outerReads = undefined;
       await this.#control(parent, "release savepoint");
       if (outerReads !== undefined) {
-        await this.#sendNow(parent, parent.path, () => outerReads.requireUnchanged(cause));
+        const readSchema = async () => (await this.#tx.run<SchemaRow>(SCHEMA_QUERY)).rows;
+        await this.#sendNow(parent, parent.path, () => outerReads.requireUnchanged(cause, readSchema));
       }
     } catch (error) {
       this.#failUnlessUndone(parent, error);
@@ -241,19 +246,18 @@ export class NestedTransactions {
     return found;
   }
 
-  /** @param read set if the call is a read */
-  #send<T>(level: Level, call: () => Promise<T>, read: Read | undefined): Promise<T> {
+  #send<T>(level: Level, call: () => Promise<T>, access: Access): Promise<T> {
     const { child } = level;
-    if (child === undefined || (read !== undefined && child.delayed.length === 0)) {
-      return this.#sendNow(level, level.path.slice(0, -1), () => runNoted(level, call, read));
+    if (child === undefined || (access.run !== undefined && child.delayed.length === 0)) {
+      return this.#sendNow(level, level.path.slice(0, -1), () => runNoted(level, call, access));
     }
-    if (child.isShared && child.isOpen) return this.#send(child, call, read);
+    if (child.isShared && child.isOpen) return this.#send(child, call, access);
     child.stopWatching ??= this.#whenIdle(level, this.#timing.runtime.nowMs(), () => SHARE_AFTER_MS, () => {
       if (!child.isOpen) return;
       child.isShared = true;
       sendDelayed(child);
     });
-    return new Promise((resolve) => child.delayed.push(() => resolve(this.#send(level, call, read))));
+    return new Promise((resolve) => child.delayed.push(() => resolve(this.#send(level, call, access))));
   }
 
   /** @param parents the levels for which the call is the activity of a nested transaction */
@@ -310,16 +314,16 @@ export class NestedTransactions {
 }
 
 /** Runs a level's statement. Notes which savepoints contain a write, and which writes a read can see from outside. */
-function runNoted<T>(level: Level, call: () => Promise<T>, read: Read | undefined): Promise<T> {
-  if (read === undefined) {
-    for (const each of level.path.slice(1)) each.outerReads ??= new OuterReads();
+function runNoted<T>(level: Level, call: () => Promise<T>, access: Access): Promise<T> {
+  if (access.run === undefined) {
+    for (const each of level.path.slice(1)) (each.outerReads ??= new OuterReads()).noteWrite(access.sql);
     return call();
   }
   const observed: OuterReads[] = [];
   for (let inner = level.child; inner?.outerReads !== undefined; inner = inner.child) {
     observed.push(inner.outerReads);
   }
-  return observed.length === 0 ? call() : OuterReads.run(read, observed) as Promise<T>;
+  return observed.length === 0 ? call() : OuterReads.run(access, observed) as Promise<T>;
 }
 
 function isJoinable(level: Level | undefined): boolean {

@@ -258,6 +258,76 @@ test(
     }),
 );
 
+type Write = (inner: WalraftTransaction) => Promise<unknown>;
+
+const RELATED_TABLES = [
+  "CREATE TABLE other (x)",
+  "INSERT INTO other VALUES (1)",
+  "CREATE VIEW other_view AS SELECT x FROM other",
+  "CREATE VIEW t_view AS SELECT id FROM t",
+  "CREATE TEMP VIEW outer_view AS SELECT * FROM t_view",
+  'CREATE TABLE "Audit Log" (id INTEGER PRIMARY KEY AUTOINCREMENT)',
+  "CREATE TABLE child (id REFERENCES [audit log] ON DELETE CASCADE)",
+  "CREATE VIRTUAL TABLE words USING fts5(body)",
+  "CREATE VIRTUAL TABLE outside USING fts5(id, content=t_view, content_rowid=id)",
+  `CREATE TRIGGER noted AFTER INSERT ON T BEGIN
+     DELETE FROM "audit log"; INSERT INTO words VALUES ('a');
+   END`,
+];
+
+/** Returns whether the transaction can continue after it has read random values during a write that is undone. */
+async function survivesRandomRead(
+  orm: WalraftDatabase,
+  from: string,
+  write: Write = (inner) => add(inner, 1),
+) {
+  const error = await orm.transaction(async (tx) => {
+    for (const statement of RELATED_TABLES) await tx.run(sql.raw(statement));
+    await whileUndecided(tx, write, () => tx.all(sql.raw(`SELECT random(), count(*) ${from}`)));
+    await add(tx, 2);
+    throw MINE;
+  }).catch((error) => error);
+  if (error !== MINE) assert.match(String(error.cause), /its parent had read/);
+  return error === MINE;
+}
+
+test(
+  "roll back alone after their parent's random read of tables that they cannot change",
+  [],
+  async (orm) => {
+    for (
+      const from of ["", "FROM other", "FROM main.OTHER_VIEW", "FROM (WITH c AS (SELECT 1) SELECT * FROM c)"]
+    ) {
+      assert.ok(await survivesRandomRead(orm, from), from);
+    }
+    assert.ok(await survivesRandomRead(orm, "", (inner) => inner.run(sql`DROP TABLE other`)));
+    const repeated: Write = (inner) =>
+      Promise.all(Array.from({ length: OUTER_READS_MAX + 1 }, (_, id) => add(inner, id)));
+    assert.ok(await survivesRandomRead(orm, "FROM other", repeated));
+  },
+);
+
+test(
+  "fail the transaction after their parent's random read of tables that they can change",
+  [],
+  async (orm) => {
+    const reached = ["t", "'t'", "outer_view", "`audit LOG`", "child", "words", "words_content", "outside"];
+    const internal = ["sqlite_sequence", "sqlite_schema", "pragma_page_count"];
+    for (const table of [...reached, ...internal, "other WHERE x IN t"]) {
+      assert.ok(!await survivesRandomRead(orm, `FROM ${table}`), table);
+    }
+    const many = (count: number): Write => async (inner) => {
+      for (let id = 0; id < count; id++) await inner.run(sql.raw(`DELETE FROM t WHERE id = ${id}`));
+    };
+    const writes: Write[] = [
+      (inner) => inner.run(sql`CREATE TABLE fresh (x)`),
+      (inner) => add(inner, 1).then(() => inner.transaction((deep) => deep.run(sql`DELETE FROM other`))),
+      many(OUTER_READS_MAX + 1),
+    ];
+    for (const write of writes) assert.ok(!await survivesRandomRead(orm, "FROM other", write), String(write));
+  },
+);
+
 test(
   "fail the transaction at their rollback if their parent has read too much to check",
   [1],

@@ -1,6 +1,7 @@
 /** Remembers the reads that saw a nested transaction's writes from outside, to repeat them if it rolls back. */
 import type { SqlValue, StatementResult } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError, type WalraftError } from "../walraft_error.ts";
+import { mayDependOn, type SchemaRow } from "./undone_writes.ts";
 
 /** Repeating this many reads takes about a second. */
 export const OUTER_READS_MAX = 1_000;
@@ -18,6 +19,9 @@ export class OuterReads {
   #reads: { readonly read: Read; readonly values: readonly SqlValue[] }[] = [];
   #count = 0;
   #bytes = 0;
+  /** The nested transaction's distinct writes. Undefined if one is unknown, or they exceed the limits for reads. */
+  #writes: Set<string> | undefined = new Set();
+  #writeBytes = 0;
 
   /** Runs a read, and remembers its outcome in each of `observed`. */
   static async run(read: Read, observed: readonly OuterReads[]): Promise<StatementResult<object>> {
@@ -25,6 +29,14 @@ export class OuterReads {
     const values = await outcomeOf(result);
     for (const reads of observed) reads.#add(read, values);
     return await result;
+  }
+
+  /** @param sql undefined if the call is not a single statement */
+  noteWrite(sql: string | undefined): void {
+    if (sql !== undefined && this.#writes?.has(sql) !== false) return;
+    this.#writeBytes += sql?.length ?? Infinity;
+    const isFull = this.#writeBytes > OUTER_BYTES_MAX || this.#writes?.size === OUTER_READS_MAX;
+    this.#writes = isFull ? undefined : this.#writes?.add(sql!);
   }
 
   get #isOverLimit(): boolean {
@@ -35,21 +47,24 @@ export class OuterReads {
     this.#count++;
     this.#bytes += sizeOf([read.sql, ...Object.values(read.params ?? [])]) + sizeOf(values);
     if (this.#isOverLimit) this.#reads = [];
-    // The application may change a blob that it received.
-    else {this.#reads.push({
-        read,
-        values: values.map((v) => v instanceof Uint8Array ? new Uint8Array(v) : v),
-      });}
+    else this.#reads.push({ read, values: values.map(copyOf) });
   }
 
-  /** Repeats the reads after the rollback. Throws unless they all have the same outcome as before. */
-  async requireUnchanged(cause: unknown): Promise<void> {
+  /** Repeats the reads after the rollback. Throws if one has another outcome that the rollback may have caused. */
+  async requireUnchanged(cause: unknown, readSchema: () => Promise<readonly SchemaRow[]>): Promise<void> {
     if (this.#isOverLimit) {
       const limits = `${OUTER_READS_MAX} statements or ${OUTER_BYTES_MAX / 1024 / 1024} MiB`;
       throw undoneReadError(`too much to check again (over ${limits})`, cause);
     }
+    const writes = this.#writes && [...this.#writes];
+    const independent = new Set<string>();
+    let schema: readonly SchemaRow[] | undefined;
     for (const { read, values } of this.#reads.splice(0)) {
-      if (isSame(values, await outcomeOf(read.run()))) continue;
+      if (independent.has(read.sql) || isSame(values, await outcomeOf(read.run()))) continue;
+      if (!mayDependOn(read.sql, writes, schema ??= await readSchema())) {
+        independent.add(read.sql);
+        continue;
+      }
       throw undoneReadError(`its changes with "${read.sql.slice(0, 100)}"`, cause);
     }
   }
@@ -64,6 +79,11 @@ async function outcomeOf(result: Promise<StatementResult<object>>): Promise<SqlV
     if (isWalraftError(error, "sql_error")) return [error.message];
     throw error;
   }
+}
+
+/** The application may change a blob that it received. */
+function copyOf(value: SqlValue): SqlValue {
+  return value instanceof Uint8Array ? new Uint8Array(value) : value;
 }
 
 function sizeOf(values: readonly unknown[]): number {

@@ -35,7 +35,7 @@ export class Attachment implements AsyncDisposable {
     const { directory, replicas, guard, readers, onWrite, placeholders } = attached;
     this.#directory = directory;
     const channel = this.#channel = new Channel(attach(directory.path, allowsOthers));
-    const standby = readers && new StandbyReads(readers, directory.descriptor, channel);
+    const standby = readers && new StandbyReads(readers, directory.descriptor, channel, report);
     const names = new Namespace(directory.descriptor, replicas, channel, {
       onWrite,
       hasFiles: guard !== undefined,

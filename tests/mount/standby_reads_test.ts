@@ -135,6 +135,59 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     await sees(reader, MOVES, "3");
   },
 
+  async "closing a connection from before a replacement does not end another one's transaction"(
+    { owner, standby, create },
+  ) {
+    const [writer, original, path] = await create("pooled.db", MODES.wal);
+    await writer[Symbol.asyncDispose]();
+    await using reader = new ShellConnection(path);
+    await reader.run(TOTAL);
+    const replace = `cp pooled.db new; sqlite3 new '${transfer(1)}'; mv pooled.db former; mv new pooled.db`;
+    const arrives = async (name: string) => {
+      await script(owner.directory, `touch ${name}`);
+      await eventually(`${name} arrives`, () => Promise.resolve(existsSync(`${standby.directory}/${name}`)));
+    };
+    await script(owner.directory, replace);
+    await arrives("replaced");
+    const sums = "md5sum former pooled.db";
+    const expected = await script(owner.directory, sums);
+    await eventually(
+      "both files are current",
+      async () => await script(standby.directory, sums) === expected,
+    );
+    // With a plain path, the shell opens and closes the file itself, which releases the process's locks.
+    for (
+      const command of [".connection 1", `.open file:${path}`, "BEGIN; SELECT count(*) FROM sqlite_schema"]
+    ) {
+      await reader.run(command);
+    }
+    await reader.run(".connection close 0");
+    await sqlite(original, transfer(2));
+    await arrives("changed");
+    strictEqual(await reader.run(`${MOVES}; COMMIT`), "1");
+    await sees(reader, MOVES, "2");
+    strictEqual(
+      await reader.run(`ATTACH '${standby.directory}/former' AS f; ${MOVES.replace("account", "f.account")}`),
+      "0",
+    );
+  },
+
+  async "a process cannot use two files with one WAL"({ owner, standby, create }) {
+    const [writer, , path] = await create("switched.db", MODES.delete);
+    await writer[Symbol.asyncDispose]();
+    await using reader = new ShellConnection(path);
+    await reader.run(TOTAL);
+    await script(owner.directory, `cp switched.db new; sqlite3 new '${MODES.wal}'; mv new switched.db`);
+    const inWalMode = async () => await sqlite(path, "PRAGMA journal_mode") === "wal";
+    const former = statSync(path).ino;
+    await eventually("the file is replaced", async () => statSync(path).ino !== former && await inWalMode());
+    for (const command of [".connection 1", `.open file:${path}`, TOTAL, ".connection 0"]) {
+      await reader.run(command);
+    }
+    await rejects(reader.run(TOTAL), /I\/O error|lock/);
+    await standby.logged(/Cannot read switched.db safely/);
+  },
+
   async "a backup in steps ends although the WAL has no frames"({ owner, standby, create }) {
     const [writer, original, path] = await create("frameless.db", MODES.wal);
     await script(owner.directory, "head -c 32 frameless.db-wal > header");

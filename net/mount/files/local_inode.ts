@@ -58,10 +58,37 @@ export class LocalInode implements Inode {
   readonly descriptors: Set<Descriptor> = new Set();
   /** Reaches the file from the removal of its last known name until the kernel forgets it. */
   #held: Descriptor | undefined;
+  /** The file that it was before `follow`. Keeping it open stops the disk from reusing its number. */
+  #former: Descriptor | undefined;
+  #number: bigint | undefined;
   readonly #onWrite: WriteObserver;
 
-  constructor(readonly id: number, readonly identity: string, onWrite: WriteObserver) {
+  /** @param number the inode number to report instead of the file's own */
+  constructor(readonly id: number, readonly identity: string, onWrite: WriteObserver, number?: bigint) {
     this.#onWrite = onWrite;
+    this.#number = number;
+  }
+
+  get hasFollowed(): boolean {
+    return this.#former !== undefined;
+  }
+
+  /** Makes the open descriptors read another file. The inode keeps its number, by which SQLite shares its locks. */
+  follow(current: Descriptor): void {
+    const identity = identityOf(current.status());
+    for (const opened of this.descriptors) {
+      if (identityOf(opened.status()) === identity) continue;
+      this.#number ??= opened.status().inode;
+      this.#former ??= Descriptor.open(opened.path, Open.PATH);
+      checked(libc.dup3(current.number, opened.number, Open.CLOEXEC));
+    }
+  }
+
+  /** Call when the kernel has forgotten the inode. */
+  release(): void {
+    this.hold(undefined);
+    this.#former?.close();
+    this.#former = undefined;
   }
 
   /** Calls `work` with a descriptor. No symbolic link is followed, so the mount never leaves its directory. */
@@ -86,7 +113,8 @@ export class LocalInode implements Inode {
   }
 
   status(): FileStatus {
-    return this.use((file) => file.status());
+    const status = this.use((file) => file.status());
+    return this.#number === undefined ? status : { ...status, inode: this.#number };
   }
 
   change(changes: AttributeChanges, opened: OpenFile | undefined, origin: Origin): void {
@@ -106,7 +134,7 @@ export class LocalInode implements Inode {
 
   /** Takes ownership of a descriptor for this file. */
   adopt(file: Descriptor): OpenFile {
-    const caching = this.descriptors.size === 0 ? Caching.fresh : Caching.kept;
+    const caching = this.descriptors.size === 0 || this.hasFollowed ? Caching.fresh : Caching.kept;
     this.descriptors.add(file);
     let isWritten = false;
     return {

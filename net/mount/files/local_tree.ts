@@ -5,16 +5,18 @@ import { identityOf, type Link, LocalInode, openLink, type WriteObserver } from 
 
 const RENAME_EXCHANGE = 2;
 const SET_ID_BITS = 0o6000;
+/** Gives a file another inode number if the inode that had its own now stands for its replacement. */
+const OTHER_NUMBER = 1n << 62n;
 
 /** The names on the local disk, and the inodes that they lead to. */
 export class LocalTree {
   readonly root: LocalInode;
-  readonly #newInode: (identity: string) => LocalInode;
+  readonly #newInode: (identity: string, number?: bigint) => LocalInode;
   /** Hard links share an inode, so that they also share the kernel's cache and their locks. */
   readonly #byIdentity = new Map<string, LocalInode>();
 
   constructor(directory: Descriptor, newId: () => number, onWrite: WriteObserver) {
-    this.#newInode = (identity) => new LocalInode(newId(), identity, onWrite);
+    this.#newInode = (identity, number) => new LocalInode(newId(), identity, onWrite, number);
     this.root = this.#newInode(identityOf(directory.status()));
     this.root.descriptors.add(directory);
   }
@@ -23,7 +25,8 @@ export class LocalTree {
     const status = statusOf(link);
     if (status === undefined) return undefined;
     const identity = identityOf(status);
-    const inode = this.#byIdentity.get(identity) ?? this.#newInode(identity);
+    let inode = this.#byIdentity.get(identity) ?? this.#newInode(identity);
+    if (inode.hasFollowed) inode = this.#newInode(identity, status.inode ^ OTHER_NUMBER);
     this.#byIdentity.set(identity, inode);
     inode.links = isDirectory(status) ? [link] : [link, ...without(inode.links, link)];
     inode.hold(undefined);
@@ -31,7 +34,7 @@ export class LocalTree {
   }
 
   forget(inode: LocalInode): void {
-    inode.hold(undefined);
+    inode.release();
     if (this.#byIdentity.get(inode.identity) === inode) this.#byIdentity.delete(inode.identity);
   }
 

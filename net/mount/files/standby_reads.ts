@@ -3,7 +3,7 @@ import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
 import { SIDE_SUFFIX } from "../../../core/mount/directory/exclusions.ts";
 import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import type { StandbyReaders } from "../../../core/mount/directory/standby/standby_readers.ts";
-import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
+import { joinPath, type Path, textOfPath } from "../../../core/mount/directory/stored_format.ts";
 import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
 import { SIDES } from "../../../core/mount/mounted_database.ts";
 import type { RangeLock } from "../../../core/mount/range_locks.ts";
@@ -11,9 +11,9 @@ import { READ_LOCKS } from "../../../core/mount/sqlite_format/wal_index_format.t
 import type { Channel } from "../fuse/channel.ts";
 import type { Reply } from "../fuse/replies.ts";
 import type { Descriptor } from "../system/descriptor.ts";
-import { checked, Errno, libc, Open, SystemError } from "../system/libc.ts";
+import { Errno, Open, SystemError } from "../system/libc.ts";
 import type { Inode } from "./inode.ts";
-import { identityOf, type Link, LocalInode, openLink, rawPathOf } from "./local_inode.ts";
+import { type Link, LocalInode, openLink, rawPathOf } from "./local_inode.ts";
 import { openBelow, SideInode } from "./side_inode.ts";
 
 /** A database file that SQLite has locked at some time. */
@@ -34,6 +34,7 @@ export class StandbyReads {
   readonly #readers: StandbyReaders;
   readonly #root: Descriptor;
   readonly #channel: Pick<Channel, "invalidate">;
+  readonly #report: (message: string) => void;
   readonly #databases = new WeakMap<Inode, Database>();
   /** The database files that have SQLite's lock, or are about to get it. A replaced file shares its path. */
   readonly #locked = new Map<Path, Set<LocalInode>>();
@@ -46,10 +47,28 @@ export class StandbyReads {
     { readonly inode: Inode; readonly canceled: PromiseWithResolvers<false>; aborted: boolean }
   >();
 
-  constructor(readers: StandbyReaders, root: Descriptor, channel: Pick<Channel, "invalidate">) {
+  constructor(
+    readers: StandbyReaders,
+    root: Descriptor,
+    channel: Pick<Channel, "invalidate">,
+    report: (message: string) => void,
+  ) {
+    this.#report = report;
     this.#readers = readers;
     this.#root = root;
     this.#channel = channel;
+  }
+
+  /**
+   * Returns the inode of a database whose WAL is in use, even if the file was replaced. SQLite would take a second inode
+   * for another database, and closing a connection to one would release the other's locks in their shared index.
+   */
+  findDatabase({ parent, name }: Link): LocalInode | undefined {
+    const directory = this.#locked.size > 0 ? rawPathOf(parent) : undefined;
+    if (directory === undefined) return undefined;
+    const path = joinPath(directory, name);
+    const inode = this.#lockedAt(path).find((file) => this.#databases.get(file)!.walUsers.size > 0);
+    return inode !== undefined && this.#followPath(inode, path) ? inode : undefined;
   }
 
   /**
@@ -155,6 +174,7 @@ export class StandbyReads {
     try {
       if (!await Promise.race([begun, waiter.canceled.promise])) return Errno.INTR;
       const files = this.#lockedAt(database);
+      if (inode instanceof SideInode) this.#requireOneFile(database, files, userOf(lock));
       await Promise.all(files.map((file) => this.#prepare(file)));
       const reply = await set();
       if (!this.#holding.has(inode)) {
@@ -178,7 +198,7 @@ export class StandbyReads {
     const database = this.#databases.get(file)!;
     const { view } = database;
     return database.ready = database.ready.catch(() => {}).then(async () => {
-      this.#followPath(file, view.path);
+      if (!this.#followPath(file, view.path)) throw new SystemError(Errno.NOENT);
       if (!await view.update()) return;
       const sides = SIDES.flatMap((side) => this.#sides.get(`${view.path}-${side}`) ?? []);
       for (const side of sides) side.noteChange();
@@ -186,16 +206,27 @@ export class StandbyReads {
     });
   }
 
-  /** If the owner has replaced the database, a connection must not read the old file with the new one's WAL. */
-  #followPath(file: LocalInode, path: Path): void {
+  /**
+   * If the owner has replaced the database, a connection must not read the old file with the new one's WAL. Returns false
+   * if the path has no file.
+   */
+  #followPath(file: LocalInode, path: Path): boolean {
     using current = openBelow(this.#root, path, Open.RDONLY);
-    if (current === undefined) throw new SystemError(Errno.NOENT);
-    const identity = identityOf(current.status());
-    for (const opened of file.descriptors) {
-      if (identityOf(opened.status()) !== identity) {
-        checked(libc.dup3(current.number, opened.number, Open.CLOEXEC));
-      }
-    }
+    if (current !== undefined) file.follow(current);
+    return current !== undefined;
+  }
+
+  /** A connection that did not use the WAL before a replacement has its own inode. See `findDatabase`. */
+  #requireOneFile(path: Path, files: readonly LocalInode[], user: string | number): void {
+    const isUsed = (file: LocalInode): boolean => file.locks.some((lock) => userOf(lock) === user);
+    if (files.filter(isUsed).length < 2) return;
+    this.#report(
+      `Cannot read ${
+        textOfPath(path)
+      } safely: a process has connections from before and after the owner replaced it; ` +
+        "reopen its connections",
+    );
+    throw new SystemError(Errno.IO);
   }
 
   #lockedAt(path: Path): LocalInode[] {

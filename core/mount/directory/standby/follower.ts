@@ -28,6 +28,10 @@ export class Follower {
   readonly held: HeldFiles;
   /** The paths that may have chunks from after their rows, or that a pass is changing. */
   readonly #mixed = new Set<Path>();
+  /** The databases that were updated alone since the last pass, so their rows can refer to missing files. */
+  readonly #ahead = new Set<Path>();
+  /** The databases that were updated for a reader since the last regular pass. */
+  readonly #updated = new Set<Path>();
   /** Passes and updates of single databases take turns. It never rejects. */
   #turn: Promise<void> = Promise.resolve();
   /** The highest inode that the last complete pass could have given a name. */
@@ -63,23 +67,36 @@ export class Follower {
     return this.version !== undefined && !partsOf(database).some((path) => this.#mixed.has(path));
   }
 
-  /** Whether a pass has skipped a database because of its readers. */
-  isBehind(database: Path): boolean {
-    return partsOf(database).some((path) => this.held.deferred.has(path));
+  /** Whether a database is newer than the other files. */
+  isAhead(database: Path): boolean {
+    return this.#ahead.has(database);
   }
 
-  /** Applies one snapshot of a database, its journal and its WAL. Returns false if a pass must come first. */
-  updateDatabase(database: Path): Promise<boolean> {
+  /** Whether a regular pass has skipped a database because of its readers. Each update restarts a backup in steps. */
+  isBehind(database: Path): boolean {
+    return !this.#updated.has(database) && partsOf(database).some((path) => this.held.deferred.has(path));
+  }
+
+  /**
+   * Applies one snapshot of a database, its journal and its WAL, and then the changes to the other files. Returns false
+   * if a pass must come first.
+   */
+  updateDatabase(database: Path, check: (head: Head) => void): Promise<boolean> {
     return this.#inTurn(async () => {
       // The work before this one may have done it.
-      if (this.held.has(database) || this.isOneVersion(database) && !this.isBehind(database)) return true;
+      const isDone = this.held.has(database) || this.isOneVersion(database) && !this.isBehind(database);
       try {
-        return this.version !== undefined && await this.#updateDatabase(database);
+        if (!isDone && (this.version === undefined || !await this.#updateDatabase(database))) return false;
       } catch (error) {
         if (!(error instanceof Diverged || error instanceof ChangedUnderneath)) throw error;
         this.version = undefined;
         return false;
       }
+      if (this.isAhead(database)) {
+        this.held.hold(database);
+        await this.#catchUp(check).finally(() => this.held.release(database));
+      }
+      return true;
     });
   }
 
@@ -88,7 +105,7 @@ export class Follower {
    * @param check receives the head before anything is changed
    */
   catchUp(check: (head: Head) => void): Promise<Head> {
-    return this.#inTurn(() => this.#catchUp(check));
+    return this.#inTurn(() => this.#catchUp(check).finally(() => this.#updated.clear()));
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -119,6 +136,8 @@ export class Follower {
     for (const path of present) this.#requireStorable(path, snapshot);
     this.#requireUntouched(paths);
     for (const path of paths) this.#mixed.add(path);
+    if (paths.length > 0) this.#ahead.add(database);
+    this.#updated.add(database);
     await this.#rename(snapshot, paths, present);
     for (const path of present) this.#download.apply(byPath.get(path)!, path, snapshot);
     for (const path of parts) {
@@ -205,6 +224,7 @@ export class Follower {
     }
     this.version = listing.head.version;
     this.#lastInode = listing.head.lastInode;
+    this.#ahead.clear();
     // The other files have not changed since the last pass, so that had no later chunks to add.
     this.#mixed.clear();
     if (this.#tree.version > this.version) { for (const path of paths) this.#mixed.add(path); }

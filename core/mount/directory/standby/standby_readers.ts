@@ -9,8 +9,8 @@ const RETRY_MS = 200;
 
 /**
  * Gives each of SQLite's read transactions on a standby one version of its database, journal and WAL. An ordinary pass
- * can mix versions, so a transaction first waits for those files to be read from one snapshot. The follower then
- * leaves them alone until it ends.
+ * can mix versions, so a transaction first waits for those files to be read from one snapshot, and for the other
+ * files to be at least as new. The follower then leaves the database alone until the transaction ends.
  */
 export class StandbyReaders {
   readonly #state: DirectoryState;
@@ -36,17 +36,18 @@ export class StandbyReaders {
     let wantsUpdate = follower.isBehind(database);
     let hasReported = false;
     while (!this.#isClosed && !signal.aborted) {
-      if (follower.held.has(database) || !wantsUpdate && follower.isOneVersion(database)) {
+      const isFixed = follower.held.has(database) || !wantsUpdate && follower.isOneVersion(database);
+      if (isFixed && !follower.isAhead(database)) {
         follower.held.hold(database);
         return true;
       }
       wantsUpdate = false;
       try {
-        if (!await follower.updateDatabase(database) && !this.#isClosed) {
+        if (!await follower.updateDatabase(database, requireFollowable) && !this.#isClosed) {
           await follower.catchUp(requireFollowable);
         }
       } catch (error) {
-        if (follower.isOneVersion(database)) continue;
+        if (follower.isOneVersion(database) && !follower.isAhead(database)) continue;
         if (!hasReported) {
           ports.report(`A reader of ${textOfPath(database)} waits for the cluster: ${messageOf(error)}`);
         }

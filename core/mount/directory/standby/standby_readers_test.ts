@@ -117,6 +117,43 @@ Deno.test("during an outage, a reader waits only if its files are from several i
     strictEqual(await readers.begin("quiet", RUNNING), false);
   }));
 
+Deno.test("a reader also finds the files that were saved before its state, and its next transaction has the same state", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    let count = 0;
+    const commit = async () => {
+      await files.put(`upload-${++count}`, "content");
+      await files.put("dir/db", `${count}`);
+      await files.guard.sync();
+    };
+    await commit();
+    await standby.prepare();
+    const { readers } = standby.directory;
+    const read = async () => {
+      await readers.begin("dir/db", RUNNING);
+      const seen = standby.disk.text("dir/db");
+      strictEqual(standby.disk.text(`upload-${seen}`), "content");
+      readers.end("dir/db");
+      return seen;
+    };
+    for (const failing of [undefined, 2]) {
+      await readers.begin("dir/db", RUNNING);
+      await commit();
+      await standby.follow();
+      readers.end("dir/db");
+      const outdated = standby.disk.text("dir/db");
+      let queries = 0;
+      standby.beforeQuery = () => ++queries === failing ? Promise.reject(new Error("no leader")) : commit();
+      const first = read();
+      const [seen] = await Promise.all([first, read(), standby.sleep(100).then(read)]);
+      notStrictEqual(seen, outdated);
+      // A backup in steps starts again after any change.
+      strictEqual(await read(), seen);
+      standby.beforeQuery = () => {};
+    }
+    match(standby.log, /^(A reader of dir\/db waits for the cluster: no leader\n)$/);
+  }));
+
 Deno.test("a reader sees the pages of a hot journal, and a new change counter for each change", () =>
   withMachines(async (owner, standby) => {
     const [before, during, after] = snapshotsAfter([

@@ -1,8 +1,11 @@
 /** Backs up, rolls back and restores a mount whose row counts show whether its databases are from one instant. */
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { runCommandLine } from "../../net/cli/command_line.ts";
+import { ReaderGone } from "../../net/cli/terminal/output.ts";
 import { connectMounts } from "../../net/mount/connection/mount_connection.ts";
 import { archived, clientOf, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
+import { capturedContext } from "../support/captured_context.ts";
 import { CALL_MS, directoryRequest, mountDirectory, mountRequest } from "../support/mounted_file.ts";
 import { runCommand } from "../support/run_command.ts";
 import { RELEASE_0_9, testReleases } from "./older_program.ts";
@@ -91,7 +94,14 @@ Deno.test("a writing mount is backed up and rolled back at one log index, and a 
   ok((await counts())[0]! < before[0]!);
   match(out, /^Rolled back: shop .* index (\d+)\).*^Rolled back: files .* index \1\)/ms);
   const [undo, ...others] = [...out.matchAll(/To undo.*: +walraft (.*) --url/g)].map(([, words]) => words!);
-  deepStrictEqual([others, (await run(...undo!.split(" "))).err, await counts()], [[], "", before]);
+  // A closed pipe must not stop the command between two databases.
+  const piped = capturedContext();
+  piped.output.stdout = () => {
+    throw new ReaderGone();
+  };
+  await runCommandLine([...undo!.split(" "), "--url", node.url, "--token", TOKEN], piped);
+  deepStrictEqual([others, await counts()], [[], before]);
+  match(piped.output.err, /^walraft rollback: Broken pipe[^\n]*\n$/);
   match(
     (await run("rollback", "shop", "--as-of", "1s", "--keep-as", "kept")).err,
     /mounted together with files/,

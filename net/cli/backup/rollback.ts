@@ -71,17 +71,21 @@ a time. If the time is only in the archive, each gets its own last archived stat
     const isJoint = given.length > 1;
     const steps = isJoint ? await prepareJointly(given, context) : given;
     const options = { timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
-    const undo: Step[] = [];
+    // Printing can fail, as on a closed pipe, which must not leave only some of the databases rolled back.
+    const done: [Step, RollbackResult][] = [];
     try {
       for (const { name, target } of steps) {
         const result = await client.database(name).rollback({ ...target, ...options });
-        undo.push({ name, target: { to: result.keptAs } });
-        output.stdout(explain({ name, target }, urls.join(), result, isJoint));
-        noteCorruptFiles(result.damagedFiles, output);
-        if (result.warning !== undefined) output.stderr(`Warning: ${result.warning}\n`);
-        if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(name));
+        done.push([{ name, target }, result]);
       }
     } finally {
+      const undo = done.map(([{ name }, { keptAs }]): Step => ({ name, target: { to: keptAs } }));
+      for (const [step, result] of done) {
+        output.stdout(explain(step, urls.join(), result, isJoint));
+        noteCorruptFiles(result.damagedFiles, output);
+        if (result.warning !== undefined) output.stderr(`Warning: ${result.warning}\n`);
+        if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(step.name));
+      }
       if (isJoint && undo.length > 0) {
         output.stdout(`To undo all of this: ${commandFor(undo, urls.join())}\n`);
       }

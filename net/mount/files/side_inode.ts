@@ -6,6 +6,9 @@ import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts"
 import { Errno, hasErrno, Open, type RawText, SystemError } from "../system/libc.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 
+/** SQLite identifies files by their inode numbers, so a side file's must not be one that the disk uses. */
+const FIRST_NUMBER = 1n << 51n;
+
 /** Opens the regular file at a path below a directory, without following a link. Returns undefined if there is none. */
 export function openBelow(root: Descriptor, path: RawText, flags: number): Descriptor | undefined {
   const [first, ...rest] = path.split("/");
@@ -57,7 +60,11 @@ export class SideInode implements Inode, OpenFile {
   status(): FileStatus {
     using file = this.#open(Open.PATH);
     const status = this.#status = file?.status() ?? { ...this.#status, size: 0, blocks: 0 };
-    return { ...status, size: this.#substituteFor(file)?.length ?? status.size };
+    return {
+      ...status,
+      inode: FIRST_NUMBER + BigInt(this.id),
+      size: this.#substituteFor(file)?.length ?? status.size,
+    };
   }
 
   open(flags: number): OpenFile {

@@ -172,6 +172,13 @@ export function revisionOf(header: Uint8Array): Uint8Array {
   return header.slice(CHANGE_COUNTER_OFFSET, CHANGE_COUNTER_OFFSET + 16);
 }
 
+export function addToSchemaCookie(header: Uint8Array, count: number): void {
+  new DataView(header.buffer, header.byteOffset).setUint32(
+    SCHEMA_COOKIE_OFFSET,
+    schemaCookieOf(header) + count,
+  );
+}
+
 /** The page count stays valid if it was. */
 export function addToChangeCounter(header: Uint8Array, count: number): void {
   const view = new DataView(header.buffer, header.byteOffset);

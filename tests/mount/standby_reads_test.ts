@@ -119,20 +119,22 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     strictEqual(await reader.run(TOTAL), "60000");
   },
 
-  async "an idle connection follows a database whose WAL comes and goes, or that is replaced"(
-    { owner, create },
+  async "an idle connection follows a database whose WAL comes and goes"(
+    { create },
   ) {
     const [writer, original, path] = await create("closed.db", MODES.wal);
     await writer[Symbol.asyncDispose]();
     await eventually("the WAL is gone", () => Promise.resolve(!existsSync(`${path}-wal`)));
     await using reader = new ShellConnection(path);
+    await reader.run(TOTAL);
+    // SQLite 3.55 would read the WAL through a descriptor that it has kept for a file with the same number.
+    const numbers = await script(".", `stat -c %i ${path} ${path}-wal ${path}-shm`);
+    strictEqual(new Set(numbers.split("\n")).size, 3);
     for (const count of [1, 2]) {
       await using again = new ShellConnection(original);
       await again.run(transfer(count));
       await sees(reader, MOVES, `${count}`);
     }
-    await script(owner.directory, `cp closed.db new; mv new closed.db; sqlite3 closed.db '${transfer(3)}'`);
-    await sees(reader, MOVES, "3");
   },
 
   async "closing a connection from before a replacement does not end another one's transaction"(
@@ -172,20 +174,33 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     );
   },
 
-  async "a process cannot use two files with one WAL"({ owner, standby, create }) {
-    const [writer, , path] = await create("switched.db", MODES.delete);
-    await writer[Symbol.asyncDispose]();
-    await using reader = new ShellConnection(path);
-    await reader.run(TOTAL);
-    await script(owner.directory, `cp switched.db new; sqlite3 new '${MODES.wal}'; mv new switched.db`);
-    const inWalMode = async () => await sqlite(path, "PRAGMA journal_mode") === "wal";
-    const former = statSync(path).ino;
-    await eventually("the file is replaced", async () => statSync(path).ino !== former && await inWalMode());
-    for (const command of [".connection 1", `.open file:${path}`, TOTAL, ".connection 0"]) {
-      await reader.run(command);
-    }
-    await rejects(reader.run(TOTAL), /I\/O error|lock/);
-    await standby.logged(/Cannot read switched.db safely/);
+  async "a connection never reads a replacement with the former file's schema"({ owner, standby }) {
+    // Both files have the same schema cookie, and each table has the other one's root page.
+    const build = (name: string, mode: string, tables: string[]) =>
+      sqlite(
+        `${owner.directory}/${name}`,
+        [mode, ...tables.map((table) => `CREATE TABLE ${table} AS SELECT '${table} of ${name}'`)].join("; "),
+      );
+    const modes = [["delete", "delete"], ["wal", "delete"], ["delete", "wal"], ["wal", "wal"]] as const;
+    await Promise.all(modes.map(async ([before, after]) => {
+      const name = `${before}-to-${after}.db`;
+      const path = `${standby.directory}/${name}`;
+      const query = "SELECT * FROM users";
+      const arrives = (expected: string) =>
+        eventually(`${expected} arrives`, async () => await sqlite(path, query).catch(() => "") === expected);
+      await build(name, MODES[before], ["users", "banned"]);
+      await arrives(`users of ${name}`);
+      await using reader = new ShellConnection(path);
+      await reader.run(query);
+      await build(`new-${name}`, MODES[after], ["banned", "users"]);
+      await script(owner.directory, `mv new-${name} ${name}`);
+      await arrives(`users of new-${name}`);
+      if (before === "delete" && after === "delete") {
+        return strictEqual(await reader.run(query), `users of new-${name}`);
+      }
+      await rejects(reader.run(query), /I\/O error|lock/);
+      await standby.logged(new RegExp(`Cannot read ${name} on the standby: the owner replaced it`));
+    }));
   },
 
   async "a backup in steps ends although the WAL has no frames"({ owner, standby, create }) {

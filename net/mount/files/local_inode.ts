@@ -61,6 +61,7 @@ export class LocalInode implements Inode {
   /** The file that it was before `follow`. Keeping it open stops the disk from reusing its number. */
   #former: Descriptor | undefined;
   #number: bigint | undefined;
+  #followCount = 0;
   readonly #onWrite: WriteObserver;
 
   /** @param number the inode number to report instead of the file's own */
@@ -69,15 +70,17 @@ export class LocalInode implements Inode {
     this.#number = number;
   }
 
-  get hasFollowed(): boolean {
-    return this.#former !== undefined;
+  /** How often `follow` has changed the file. */
+  get followCount(): number {
+    return this.#followCount;
   }
 
   /** Makes the open descriptors read another file. The inode keeps its number, by which SQLite shares its locks. */
   follow(current: Descriptor): void {
     const identity = identityOf(current.status());
-    for (const opened of this.descriptors) {
-      if (identityOf(opened.status()) === identity) continue;
+    const outdated = [...this.descriptors].filter((opened) => identityOf(opened.status()) !== identity);
+    if (outdated.length > 0) this.#followCount++;
+    for (const opened of outdated) {
       this.#number ??= opened.status().inode;
       this.#former ??= Descriptor.open(opened.path, Open.PATH);
       checked(libc.dup3(current.number, opened.number, Open.CLOEXEC));
@@ -134,7 +137,7 @@ export class LocalInode implements Inode {
 
   /** Takes ownership of a descriptor for this file. */
   adopt(file: Descriptor): OpenFile {
-    const caching = this.descriptors.size === 0 || this.hasFollowed ? Caching.fresh : Caching.kept;
+    const caching = this.descriptors.size === 0 ? Caching.fresh : Caching.kept;
     this.descriptors.add(file);
     let isWritten = false;
     return {

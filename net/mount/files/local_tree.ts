@@ -6,7 +6,7 @@ import { identityOf, type Link, LocalInode, openLink, type WriteObserver } from 
 const RENAME_EXCHANGE = 2;
 const SET_ID_BITS = 0o6000;
 /** Gives a file another inode number if the inode that had its own now stands for its replacement. */
-const OTHER_NUMBER = 1n << 62n;
+const OTHER_NUMBER = 1n << 52n;
 
 /** The names on the local disk, and the inodes that they lead to. */
 export class LocalTree {
@@ -26,7 +26,7 @@ export class LocalTree {
     if (status === undefined) return undefined;
     const identity = identityOf(status);
     let inode = this.#byIdentity.get(identity) ?? this.#newInode(identity);
-    if (inode.hasFollowed) inode = this.#newInode(identity, status.inode ^ OTHER_NUMBER);
+    if (inode.followCount > 0) inode = this.#newInode(identity, status.inode ^ OTHER_NUMBER);
     this.#byIdentity.set(identity, inode);
     inode.links = isDirectory(status) ? [link] : [link, ...without(inode.links, link)];
     inode.hold(undefined);

@@ -105,7 +105,7 @@ export class Namespace {
   lookup(link: Link): Words {
     const name = this.#fixedAt(link);
     const inode = name === undefined
-      ? this.#standby?.findDatabase(link) ?? this.#standby?.findSide(link, () => ++this.#lastId) ??
+      ? this.#standby?.findSide(link, () => ++this.#lastId) ??
         this.#local.find(link)
       : visibleInode(name);
     return inode === undefined ? ABSENT_REPLY : this.#entry(inode);
@@ -232,7 +232,8 @@ export class Namespace {
   }
 
   #entry(inode: KnownInode): Words {
-    const reply = entryReply(inode.id, inode.status());
+    const isIndex = inode instanceof SideInode && inode.path.endsWith("-shm");
+    const reply = entryReply(inode.id, inode.status(), !isIndex);
     this.#known.set(inode.id, { inode, count: (this.#known.get(inode.id)?.count ?? 0) + 1 });
     return reply;
   }

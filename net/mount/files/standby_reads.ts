@@ -8,19 +8,27 @@ import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.t
 import { SIDES } from "../../../core/mount/mounted_database.ts";
 import type { RangeLock } from "../../../core/mount/range_locks.ts";
 import { READ_LOCKS } from "../../../core/mount/sqlite_format/wal_index_format.ts";
+import { addToSchemaCookie, pageSizeOf } from "../../../core/pages/database_header.ts";
 import type { Channel } from "../fuse/channel.ts";
 import type { Reply } from "../fuse/replies.ts";
 import type { Descriptor } from "../system/descriptor.ts";
 import { Errno, Open, SystemError } from "../system/libc.ts";
 import type { Inode } from "./inode.ts";
-import { type Link, LocalInode, openLink, rawPathOf } from "./local_inode.ts";
+import { identityOf, type Link, LocalInode, openLink, rawPathOf } from "./local_inode.ts";
 import { openBelow, SideInode } from "./side_inode.ts";
+
+/** A replacement can have the same schema cookie as the former file. No schema changes this often. */
+const COOKIE_STEP = 2 ** 20;
+
+type User = string | number;
 
 /** A database file that SQLite has locked at some time. */
 interface Database {
   readonly view: CommittedView;
-  /** The processes that use its WAL. They keep their lock on the file between transactions. */
-  readonly walUsers: Set<string | number>;
+  /** The processes that use its WAL, with their index. They keep their lock on the file between transactions. */
+  readonly walUsers: Map<User, SideInode>;
+  /** The inode's `followCount` at its first transaction without a WAL, whose connection may still have that schema. */
+  rollbackModeSince: number | undefined;
   /** Resolves when the kernel has dropped what it cached before the view's last change. */
   ready: Promise<void>;
 }
@@ -39,6 +47,8 @@ export class StandbyReads {
   /** The database files that have SQLite's lock, or are about to get it. A replaced file shares its path. */
   readonly #locked = new Map<Path, Set<LocalInode>>();
   readonly #sides = new Map<Path, SideInode>();
+  /** The identity of the database file that each WAL index belongs to. */
+  readonly #indexed = new WeakMap<SideInode, string | undefined>();
   /** The inodes whose locks keep a database unchanged. */
   readonly #holding = new Map<Inode, Path>();
   /** The delayed requests by ID. Each occupies a thread of a reader, which limits their number. */
@@ -60,18 +70,6 @@ export class StandbyReads {
   }
 
   /**
-   * Returns the inode of a database whose WAL is in use, even if the file was replaced. SQLite would take a second inode
-   * for another database, and closing a connection to one would release the other's locks in their shared index.
-   */
-  findDatabase({ parent, name }: Link): LocalInode | undefined {
-    const directory = this.#locked.size > 0 ? rawPathOf(parent) : undefined;
-    if (directory === undefined) return undefined;
-    const path = joinPath(directory, name);
-    const inode = this.#lockedAt(path).find((file) => this.#databases.get(file)!.walUsers.size > 0);
-    return inode !== undefined && this.#followPath(inode, path) ? inode : undefined;
-  }
-
-  /**
    * Returns undefined unless the name is a side file's. A reader in WAL mode needs both of its files, so they exist
    * while their database is locked. The kernel must not remember that one is missing.
    */
@@ -86,14 +84,23 @@ export class StandbyReads {
     if (status === undefined) throw new SystemError(Errno.NOENT);
     const views = (): CommittedView[] =>
       this.#lockedAt(databaseOf(path)).map((inode) => this.#databases.get(inode)!.view);
-    const side = this.#sides.get(path) ??
-      new SideInode(newId(), path, this.#root, status, views, () => this.#sides.delete(path));
+    if (path.endsWith("-shm")) this.#retireIndex(databaseOf(path));
+    const known = this.#sides.get(path);
+    if (known !== undefined) return known;
+    const side: SideInode = new SideInode(newId(), path, this.#root, status, views, () => {
+      if (this.#sides.get(path) === side) this.#sides.delete(path);
+    });
     this.#sides.set(path, side);
+    if (path.endsWith("-shm")) this.#indexed.set(side, this.#identityAt(databaseOf(path)));
     return side;
   }
 
   amendRead(inode: Inode, at: number, bytes: Uint8Array): Uint8Array {
     this.#databases.get(inode)?.view.amend(at, bytes);
+    const followCount = inode instanceof LocalInode ? inode.followCount : 0;
+    if (followCount > 0 && at === 0 && pageSizeOf(bytes) !== undefined) {
+      addToSchemaCookie(bytes, followCount * COOKIE_STEP);
+    }
     return bytes;
   }
 
@@ -116,7 +123,7 @@ export class StandbyReads {
   noteLocks(inode: Inode): void {
     const { view, walUsers } = this.#databases.get(inode) ?? {};
     const isWaiting = this.#waiting.values().some((waiter) => waiter.inode === inode);
-    for (const user of walUsers ?? []) {
+    for (const user of walUsers?.keys() ?? []) {
       if (!inode.locks.some((lock) => userOf(lock) === user)) walUsers!.delete(user);
     }
     if (view !== undefined && !isWaiting && !inode.locks.some(isSharedLock)) {
@@ -152,7 +159,8 @@ export class StandbyReads {
     if (known === undefined || known.view.path !== path && !this.#lockedAt(known.view.path).includes(inode)) {
       this.#databases.set(inode, {
         view: this.#readers.newView(path),
-        walUsers: new Set(),
+        walUsers: new Map(),
+        rollbackModeSince: known?.rollbackModeSince,
         ready: Promise.resolve(),
       });
     }
@@ -174,17 +182,15 @@ export class StandbyReads {
     try {
       if (!await Promise.race([begun, waiter.canceled.promise])) return Errno.INTR;
       const files = this.#lockedAt(database);
-      if (inode instanceof SideInode) this.#requireOneFile(database, files, userOf(lock));
       await Promise.all(files.map((file) => this.#prepare(file)));
+      if (inode instanceof SideInode) this.#noteWalUser(inode, userOf(lock));
+      else this.#noteMode(inode as LocalInode);
       const reply = await set();
       if (!this.#holding.has(inode)) {
         this.#holding.set(inode, database);
         this.#readers.join(database);
       }
-      for (const file of inode instanceof SideInode ? files : []) {
-        this.#databases.get(file)!.walUsers.add(userOf(lock));
-        this.noteLocks(file);
-      }
+      if (inode instanceof SideInode) files.forEach((file) => this.noteLocks(file));
       return reply;
     } finally {
       this.#waiting.delete(requestId);
@@ -198,7 +204,7 @@ export class StandbyReads {
     const database = this.#databases.get(file)!;
     const { view } = database;
     return database.ready = database.ready.catch(() => {}).then(async () => {
-      if (!this.#followPath(file, view.path)) throw new SystemError(Errno.NOENT);
+      this.#followPath(file, view.path);
       if (!await view.update()) return;
       const sides = SIDES.flatMap((side) => this.#sides.get(`${view.path}-${side}`) ?? []);
       for (const side of sides) side.noteChange();
@@ -206,26 +212,53 @@ export class StandbyReads {
     });
   }
 
-  /**
-   * If the owner has replaced the database, a connection must not read the old file with the new one's WAL. Returns false
-   * if the path has no file.
-   */
-  #followPath(file: LocalInode, path: Path): boolean {
+  /** If the owner has replaced the database, a connection must not read the old file with the new one's journal. */
+  #followPath(file: LocalInode, path: Path): void {
     using current = openBelow(this.#root, path, Open.RDONLY);
-    if (current !== undefined) file.follow(current);
-    return current !== undefined;
+    if (current === undefined) this.#fail(path, "the owner deleted or moved it; close its connections");
+    file.follow(current);
   }
 
-  /** A connection that did not use the WAL before a replacement has its own inode. See `findDatabase`. */
-  #requireOneFile(path: Path, files: readonly LocalInode[], user: string | number): void {
-    const isUsed = (file: LocalInode): boolean => file.locks.some((lock) => userOf(lock) === user);
-    if (files.filter(isUsed).length < 2) return;
-    this.#report(
-      `Cannot read ${
-        textOfPath(path)
-      } safely: a process has connections from before and after the owner replaced it; ` +
-        "reopen its connections",
+  #noteMode(file: LocalInode): void {
+    const database = this.#databases.get(file)!;
+    if (database.view.walPageSize === undefined) database.rollbackModeSince ??= file.followCount;
+  }
+
+  /**
+   * Fails unless the process can use this index. A connection cannot follow a replacement into a WAL, because a frame's
+   * checksum covers the schema cookie. Two inodes cannot share an index either: SQLite takes them for two databases, so
+   * closing one would release the other's locks.
+   */
+  #noteWalUser(index: SideInode, user: User): void {
+    const path = databaseOf(index.path);
+    const files = this.#lockedAt(path).filter((file) =>
+      file.locks.some((lock) => userOf(lock) === user) &&
+      (this.#databases.get(file)!.walUsers.get(user) ?? index) === index
     );
+    const mayHaveFormerSchema = (file: LocalInode): boolean =>
+      (this.#databases.get(file)!.rollbackModeSince ?? Infinity) < file.followCount;
+    this.#retireIndex(path);
+    if (this.#sides.get(index.path) !== index || files.length > 1 || files.some(mayHaveFormerSchema)) {
+      this.#fail(path, "the owner replaced it after a connection was opened; reopen the connection");
+    }
+    for (const file of files) this.#databases.get(file)!.walUsers.set(user, index);
+  }
+
+  /** A replacement gets a new index, whose locks are independent of the former file's connections. */
+  #retireIndex(database: Path): void {
+    const index = this.#sides.get(`${database}-shm`);
+    if (index !== undefined && this.#indexed.get(index) !== this.#identityAt(database)) {
+      this.#sides.delete(index.path);
+    }
+  }
+
+  #identityAt(path: Path): string | undefined {
+    using file = openBelow(this.#root, path, Open.PATH);
+    return file && identityOf(file.status());
+  }
+
+  #fail(database: Path, reason: string): never {
+    this.#report(`Cannot read ${textOfPath(database)} on the standby: ${reason}`);
     throw new SystemError(Errno.IO);
   }
 
@@ -248,6 +281,6 @@ function isReadLock({ first }: RangeLock): boolean {
 }
 
 /** An open file description lock has another owner in each file. The mount may not see a process's ID. */
-function userOf({ pid, owner }: RangeLock): string | number {
+function userOf({ pid, owner }: RangeLock): User {
   return pid === 0 ? owner : pid;
 }

@@ -56,8 +56,11 @@ export function attributeReply(status: FileStatus): Words {
   return [...long(VALID_SECONDS), 0, 0, ...attributes(status)];
 }
 
-export function entryReply(inode: number, status: FileStatus): Words {
-  return [...[inode, 0, VALID_SECONDS, VALID_SECONDS, 0].flatMap(long), ...attributes(status)];
+export function entryReply(inode: number, status: FileStatus, cachesName = true): Words {
+  return [
+    ...[inode, 0, cachesName ? VALID_SECONDS : 0, VALID_SECONDS, 0].flatMap(long),
+    ...attributes(status),
+  ];
 }
 
 /** Unlike ENOENT, this reply is cached. SQLite looks for a journal at the start of each transaction. */

@@ -72,7 +72,8 @@ export class ReplicatedDirectory {
     if (this.#fatal !== undefined) throw this.#fatal;
     if (this.#pass !== undefined || clock.nowMs() < this.#passedMs + FOLLOW_EVERY_MS) return;
     const pass = this.#start === "follow" ? follower.catchUp(requireFollowable) : this.prepare();
-    this.#pass = pass.then(() => this.#notePass(undefined), (error) => this.#notePass(error));
+    this.#pass = pass.then(() => this.#notePass(undefined), (error) => this.#notePass(error))
+      .then(() => this.readers.notePass());
   }
 
   /**

@@ -13,6 +13,10 @@ export class HeldFiles {
     this.#copy = copy;
   }
 
+  get databases(): Iterable<Path> {
+    return this.#readerCounts.keys();
+  }
+
   has(database: Path): boolean {
     return this.#readerCounts.has(database);
   }

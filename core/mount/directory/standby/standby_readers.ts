@@ -1,11 +1,19 @@
 import { sleep } from "../../../base/async/sleep.ts";
 import type { CancelSignal } from "../../../base/ports.ts";
 import { messageOf } from "../../../base/thrown.ts";
+import { listed } from "../errors.ts";
 import type { DirectoryState } from "../life_cycle/directory_state.ts";
 import { type Path, textOfPath } from "../stored_format.ts";
 import { CommittedView } from "./committed_view.ts";
 
 const RETRY_MS = 200;
+/** How long new transactions wait for the running ones to end. The same program may own both, so it must be short. */
+const DRAIN_MS = 1_000;
+const DRAIN_POLL_MS = 20;
+/** Next to one long transaction, new ones wait only this often. */
+const DRAIN_EVERY_MS = 5_000;
+/** How long readers may keep changes from a standby before it warns. */
+const WARN_AFTER_MS = 30_000;
 
 /**
  * Gives each of SQLite's read transactions on a standby one version of its database, journal and WAL. An ordinary pass
@@ -14,6 +22,10 @@ const RETRY_MS = 200;
  */
 export class StandbyReaders {
   readonly #state: DirectoryState;
+  /** The held databases that are outdated, with the start of the last wait for their readers. */
+  readonly #drains = new Map<Path, number>();
+  /** The held databases that are outdated, with the time of the first pass that skipped them. */
+  readonly #skippedSince = new Map<Path, number>();
   #isClosed = false;
 
   constructor(state: DirectoryState) {
@@ -32,7 +44,8 @@ export class StandbyReaders {
   /** Starts a read transaction, and returns false if the wait was canceled. Call `end` after any other result. */
   async begin(database: Path, signal: Pick<CancelSignal, "aborted">): Promise<boolean> {
     const { follower, ports, requireFollowable } = this.#state;
-    // Transactions that follow each other without a pause must not keep the files outdated.
+    // Transactions that overlap, or follow each other without a pause, must not keep the files outdated.
+    await this.#drain(database, signal);
     let wantsUpdate = follower.isBehind(database);
     let hasReported = false;
     while (!this.#isClosed && !signal.aborted) {
@@ -64,7 +77,32 @@ export class StandbyReaders {
   }
 
   end(database: Path): void {
-    this.#state.follower.held.release(database);
+    const { held } = this.#state.follower;
+    held.release(database);
+    if (held.has(database)) return;
+    this.#drains.delete(database);
+    this.#skippedSince.delete(database);
+  }
+
+  /** Call after each regular pass. Warns once about readers that keep changes from the standby. */
+  notePass(): void {
+    const { follower, ports } = this.#state;
+    for (const database of follower.held.databases) {
+      if (!follower.isBehind(database)) continue;
+      const sinceMs = this.#skippedSince.get(database) ?? ports.clock.nowMs();
+      const isDue = ports.clock.nowMs() >= sinceMs + WARN_AFTER_MS;
+      this.#skippedSince.set(database, isDue ? Infinity : sinceMs);
+      if (!isDue) continue;
+      ports.report(
+        `Warning: ${textOfPath(database)} has had a read transaction for over ${
+          WARN_AFTER_MS / 1_000
+        } seconds, so ` +
+          `all readers here, including backups, see an outdated state of ${
+            listed([...follower.held.deferred].sort())
+          }. ` +
+          "The standby updates them once no transaction is open",
+      );
+    }
   }
 
   /** Call once the readers have lost the directory. No reader can then delay a takeover. */
@@ -72,5 +110,17 @@ export class StandbyReaders {
     this.#isClosed = true;
     this.#state.follower.held.releaseAll();
     return this.#state.follower.idle;
+  }
+
+  /** Gives the transactions in an outdated database a chance to end, so that it can be updated. */
+  async #drain(database: Path, signal: Pick<CancelSignal, "aborted">): Promise<void> {
+    const { follower, ports: { clock } } = this.#state;
+    const isBlocked = (): boolean => follower.held.has(database) && follower.isBehind(database);
+    if (!isBlocked()) return;
+    if (clock.nowMs() >= (this.#drains.get(database) ?? -Infinity) + DRAIN_EVERY_MS) {
+      this.#drains.set(database, clock.nowMs());
+    }
+    const untilMs = this.#drains.get(database)! + DRAIN_MS;
+    while (isBlocked() && !signal.aborted && clock.nowMs() < untilMs) await sleep(clock, DRAIN_POLL_MS);
   }
 }

@@ -154,6 +154,40 @@ Deno.test("a reader also finds the files that were saved before its state, and i
     match(standby.log, /^(A reader of dir\/db waits for the cluster: no leader\n)$/);
   }));
 
+Deno.test("overlapping readers get an update, and one that never ends causes a warning and few delays", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    const change = (text: string) => files.put("dir/db", text).then(() => files.guard.sync());
+    await change("1");
+    await standby.prepare();
+    const { readers } = standby.directory;
+    await readers.begin("dir/db", RUNNING);
+    await change("2");
+    await standby.follow();
+    const second = readers.begin("dir/db", RUNNING);
+    await standby.sleep(300);
+    readers.end("dir/db");
+    await second;
+    deepStrictEqual([standby.disk.text("dir/db"), standby.log], ["2", ""]);
+
+    await change("3");
+    await standby.follow();
+    const isDelayed = async () => {
+      const begun = readers.begin("dir/db", RUNNING);
+      const result = await Promise.race([begun.then(() => false), standby.sleep(500).then(() => true)]);
+      await begun;
+      readers.end("dir/db");
+      return result;
+    };
+    deepStrictEqual([await isDelayed(), await isDelayed(), standby.log], [true, false, ""]);
+    for (const _ of [1, 2]) await standby.sleep(30_000).then(() => standby.follow());
+    match(
+      standby.log,
+      /^Warning: dir\/db has had a read transaction .* outdated state of dir, dir\/db\. .*\n$/,
+    );
+    deepStrictEqual([await isDelayed(), standby.disk.text("dir/db")], [true, "2"]);
+  }));
+
 Deno.test("a reader sees the pages of a hot journal, and a new change counter for each change", () =>
   withMachines(async (owner, standby) => {
     const [before, during, after] = snapshotsAfter([

@@ -71,29 +71,35 @@ a time. If the time is only in the archive, each gets its own last archived stat
     const isJoint = given.length > 1;
     const steps = isJoint ? await prepareJointly(given, context) : given;
     const options = { timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
-    // Printing can fail, as on a closed pipe, which must not leave only some of the databases rolled back.
-    const done: [Step, RollbackResult][] = [];
+    const undo: Step[] = [];
+    let printFailure: unknown;
+    // A closed pipe must not stop the command between two databases.
+    const print = (text: string): void => {
+      try {
+        output.stdout(text);
+      } catch (error) {
+        printFailure ??= error;
+      }
+    };
     try {
       for (const { name, target } of steps) {
         const result = await client.database(name).rollback({ ...target, ...options });
-        done.push([{ name, target }, result]);
-      }
-    } finally {
-      const undo = done.map(([{ name }, { keptAs }]): Step => ({ name, target: { to: keptAs } }));
-      for (const [step, result] of done) {
-        output.stdout(explain(step, urls.join(), result, isJoint));
+        undo.push({ name, target: { to: result.keptAs } });
+        print(explain({ name, target }, urls.join(), result, isJoint));
         noteCorruptFiles(result.damagedFiles, output);
         if (result.warning !== undefined) output.stderr(`Warning: ${result.warning}\n`);
-        if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(step.name));
+        if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(name));
       }
+    } finally {
       if (isJoint && undo.length > 0) {
-        output.stdout(`To undo all of this: ${commandFor(undo, urls.join())}\n`);
+        print(`To undo all of this: ${commandFor(undo, urls.join())}\n`);
       }
       if (undo.length > 0 && undo.length < steps.length) {
         const rest = commandFor(steps.slice(undo.length), urls.join());
         output.stderr(`Not all databases were rolled back. Fix the error below, and then run: ${rest}\n`);
       }
     }
+    if (printFailure !== undefined) throw printFailure;
     await noteRestOfMount(steps.map(({ name }) => name), context);
     return EXIT.ok;
   },

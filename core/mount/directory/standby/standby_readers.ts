@@ -93,13 +93,10 @@ export class StandbyReaders {
       const isDue = ports.clock.nowMs() >= sinceMs + WARN_AFTER_MS;
       this.#skippedSince.set(database, isDue ? Infinity : sinceMs);
       if (!isDue) continue;
+      const [seconds, paths] = [WARN_AFTER_MS / 1_000, listed([...follower.held.deferred].sort())];
       ports.report(
-        `Warning: ${textOfPath(database)} has had a read transaction for over ${
-          WARN_AFTER_MS / 1_000
-        } seconds, so ` +
-          `all readers here, including backups, see an outdated state of ${
-            listed([...follower.held.deferred].sort())
-          }. ` +
+        `Warning: ${textOfPath(database)} has had a read transaction for over ${seconds} seconds, so ` +
+          `all readers here, including backups, see an outdated state of ${paths}. ` +
           "The standby updates them once no transaction is open",
       );
     }

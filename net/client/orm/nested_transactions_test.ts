@@ -5,7 +5,7 @@ import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";
 import { drizzle, type WalraftDatabase, type WalraftTransaction } from "./drizzle.ts";
-import { OUTER_BYTES_MAX, OUTER_READS_MAX } from "./outer_reads.ts";
+import { OUTER_BYTES_MAX, OuterReads, WRITES_MAX } from "./outer_reads.ts";
 
 const t = sqliteTable("t", { id: integer().primaryKey() });
 const MINE = new Error("mine");
@@ -302,7 +302,7 @@ test(
     }
     assert.ok(await survivesRandomRead(orm, "", (inner) => inner.run(sql`DROP TABLE other`)));
     const repeated: Write = (inner) =>
-      Promise.all(Array.from({ length: OUTER_READS_MAX + 1 }, (_, id) => add(inner, id)));
+      Promise.all(Array.from({ length: WRITES_MAX + 1 }, (_, id) => add(inner, id)));
     assert.ok(await survivesRandomRead(orm, "FROM other", repeated));
   },
 );
@@ -322,31 +322,42 @@ test(
     const writes: Write[] = [
       (inner) => inner.run(sql`CREATE TABLE fresh (x)`),
       (inner) => add(inner, 1).then(() => inner.transaction((deep) => deep.run(sql`DELETE FROM other`))),
-      many(OUTER_READS_MAX + 1),
+      many(WRITES_MAX + 1),
     ];
     for (const write of writes) assert.ok(!await survivesRandomRead(orm, "FROM other", write), String(write));
   },
 );
+
+test("roll back alone after thousands of their parent's reads", [2], async (orm) => {
+  await orm.transaction(async (tx) => {
+    const read = () => Promise.all(Array.from({ length: 2_000 }, (_, n) => tx.all(sql`SELECT ${n}`)));
+    await whileUndecided(tx, (inner) => add(inner, 1), read);
+    await add(tx, 2);
+  });
+});
+
+Deno.test("nested transactions remember a limited number of small reads", async () => {
+  const reads = new OuterReads();
+  const read = { sql: "", params: [], run: () => Promise.resolve({ columns: [], rows: [] } as never) };
+  for (let count = 0; count < 100_000; count++) await OuterReads.run(read, [reads]);
+  await assert.rejects(reads.requireUnchanged(MINE, () => Promise.resolve([])), /too much/);
+});
 
 test(
   "fail the transaction at their rollback if their parent has read too much to check",
   [1],
   async (orm) => {
     const large = sql`SELECT zeroblob(${OUTER_BYTES_MAX / 8 + 1})`;
-    for (const [query, count] of [[sql`SELECT 1`, OUTER_READS_MAX + 1], [large, 8]] as const) {
-      const read = (tx: WalraftTransaction) =>
-        Promise.all(Array.from({ length: count }, () => tx.all(query)));
-      await assert.rejects(
-        orm.transaction((tx) => whileUndecided(tx, (inner) => add(inner, 1), () => read(tx))),
-        /too much/,
-      );
-      if (query !== large) continue;
-      await orm.transaction(async (tx) => {
-        const written = Promise.withResolvers<void>();
-        const reads = written.promise.then(() => read(tx));
-        await tx.transaction((inner) => add(inner, 1).then(written.resolve).then(() => reads));
-      });
-    }
+    const read = (tx: WalraftTransaction) => Promise.all(Array.from({ length: 8 }, () => tx.all(large)));
+    await assert.rejects(
+      orm.transaction((tx) => whileUndecided(tx, (inner) => add(inner, 1), () => read(tx))),
+      /too much/,
+    );
+    await orm.transaction(async (tx) => {
+      const written = Promise.withResolvers<void>();
+      const reads = written.promise.then(() => read(tx));
+      await tx.transaction((inner) => add(inner, 1).then(written.resolve).then(() => reads));
+    });
   },
 );
 

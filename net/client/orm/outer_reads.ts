@@ -3,10 +3,11 @@ import type { SqlValue, StatementResult } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError, type WalraftError } from "../walraft_error.ts";
 import { mayDependOn, type SchemaRow } from "./undone_writes.ts";
 
-/** Repeating this many reads takes about a second. */
-export const OUTER_READS_MAX = 1_000;
 /** Limits the memory for one nested transaction's copies of statements and results. */
 export const OUTER_BYTES_MAX = 16 * 1024 * 1024;
+/** Limits the time that `mayDependOn` needs for one read. */
+export const WRITES_MAX = 1_000;
+const BYTES_PER_READ = 256;
 const BYTES_PER_VALUE = 8;
 
 export interface Read {
@@ -17,9 +18,8 @@ export interface Read {
 
 export class OuterReads {
   #reads: { readonly read: Read; readonly values: readonly SqlValue[] }[] = [];
-  #count = 0;
   #bytes = 0;
-  /** The nested transaction's distinct writes. Undefined if one is unknown, or they exceed the limits for reads. */
+  /** The nested transaction's distinct writes. Undefined if one is unknown, or they exceed a limit. */
   #writes: Set<string> | undefined = new Set();
   #writeBytes = 0;
 
@@ -35,17 +35,16 @@ export class OuterReads {
   noteWrite(sql: string | undefined): void {
     if (sql !== undefined && this.#writes?.has(sql) !== false) return;
     this.#writeBytes += sql?.length ?? Infinity;
-    const isFull = this.#writeBytes > OUTER_BYTES_MAX || this.#writes?.size === OUTER_READS_MAX;
+    const isFull = this.#writeBytes > OUTER_BYTES_MAX || this.#writes?.size === WRITES_MAX;
     this.#writes = isFull ? undefined : this.#writes?.add(sql!);
   }
 
   get #isOverLimit(): boolean {
-    return this.#count > OUTER_READS_MAX || this.#bytes > OUTER_BYTES_MAX;
+    return this.#bytes > OUTER_BYTES_MAX;
   }
 
   #add(read: Read, values: readonly SqlValue[]): void {
-    this.#count++;
-    this.#bytes += sizeOf([read.sql, ...Object.values(read.params ?? [])]) + sizeOf(values);
+    this.#bytes += BYTES_PER_READ + sizeOf([read.sql, ...Object.values(read.params ?? [])]) + sizeOf(values);
     if (this.#isOverLimit) this.#reads = [];
     else this.#reads.push({ read, values: values.map(copyOf) });
   }
@@ -53,8 +52,7 @@ export class OuterReads {
   /** Repeats the reads after the rollback. Throws if one has another outcome that the rollback may have caused. */
   async requireUnchanged(cause: unknown, readSchema: () => Promise<readonly SchemaRow[]>): Promise<void> {
     if (this.#isOverLimit) {
-      const limits = `${OUTER_READS_MAX} statements or ${OUTER_BYTES_MAX / 1024 / 1024} MiB`;
-      throw undoneReadError(`too much to check again (over ${limits})`, cause);
+      throw undoneReadError(`too much to check again (over ${OUTER_BYTES_MAX / 1024 / 1024} MiB)`, cause);
     }
     const writes = this.#writes && [...this.#writes];
     const independent = new Set<string>();

@@ -105,7 +105,7 @@ export class Namespace {
   lookup(link: Link): Words {
     const name = this.#fixedAt(link);
     const inode = name === undefined
-      ? this.#standby?.findSide(link, () => ++this.#lastId) ??
+      ? this.#standby?.sides.find(link, () => ++this.#lastId) ??
         this.#local.find(link)
       : visibleInode(name);
     return inode === undefined ? ABSENT_REPLY : this.#entry(inode);

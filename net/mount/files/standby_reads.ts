@@ -1,11 +1,9 @@
 import { andThen, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
-import { SIDE_SUFFIX } from "../../../core/mount/directory/exclusions.ts";
 import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import type { StandbyReaders } from "../../../core/mount/directory/standby/standby_readers.ts";
-import { joinPath, type Path, textOfPath } from "../../../core/mount/directory/stored_format.ts";
+import { type Path, textOfPath } from "../../../core/mount/directory/stored_format.ts";
 import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
-import { SIDES } from "../../../core/mount/mounted_database.ts";
 import type { RangeLock } from "../../../core/mount/range_locks.ts";
 import { READ_LOCKS } from "../../../core/mount/sqlite_format/wal_index_format.ts";
 import { addToSchemaCookie, pageSizeOf } from "../../../core/pages/database_header.ts";
@@ -14,8 +12,9 @@ import type { Reply } from "../fuse/replies.ts";
 import type { Descriptor } from "../system/descriptor.ts";
 import { Errno, Open, SystemError } from "../system/libc.ts";
 import type { Inode } from "./inode.ts";
-import { identityOf, type Link, LocalInode, openLink, rawPathOf } from "./local_inode.ts";
+import { LocalInode, rawPathOf } from "./local_inode.ts";
 import { openBelow, SideInode } from "./side_inode.ts";
+import { StandbySides } from "./standby_sides.ts";
 
 /** A replacement can have the same schema cookie as the former file. No schema changes this often. */
 const COOKIE_STEP = 2 ** 20;
@@ -39,6 +38,7 @@ interface Database {
  * nothing older.
  */
 export class StandbyReads {
+  readonly sides: StandbySides;
   readonly #readers: StandbyReaders;
   readonly #root: Descriptor;
   readonly #channel: Pick<Channel, "invalidate">;
@@ -46,9 +46,6 @@ export class StandbyReads {
   readonly #databases = new WeakMap<Inode, Database>();
   /** The database files that have SQLite's lock, or are about to get it. A replaced file shares its path. */
   readonly #locked = new Map<Path, Set<LocalInode>>();
-  readonly #sides = new Map<Path, SideInode>();
-  /** The identity of the database file that each WAL index belongs to. */
-  readonly #indexed = new WeakMap<SideInode, string | undefined>();
   /** The inodes whose locks keep a database unchanged. */
   readonly #holding = new Map<Inode, Path>();
   /** The delayed requests by ID. Each occupies a thread of a reader, which limits their number. */
@@ -67,32 +64,11 @@ export class StandbyReads {
     this.#readers = readers;
     this.#root = root;
     this.#channel = channel;
-  }
-
-  /**
-   * Returns undefined unless the name is a side file's. A reader in WAL mode needs both of its files, so they exist
-   * while their database is locked. The kernel must not remember that one is missing.
-   */
-  findSide({ parent, name }: Link, newId: () => number): SideInode | undefined {
-    const directory = SIDE_SUFFIX.test(name) ? rawPathOf(parent) : undefined;
-    const path = directory === undefined ? undefined : joinPath(directory, name);
-    if (path === undefined || !this.#readers.isFollowed(path)) return undefined;
-    using file = openBelow(this.#root, path, Open.PATH);
-    if (file === undefined && hasEntry(parent, name)) return undefined;
-    const [database] = path.endsWith("-journal") ? [] : this.#lockedAt(databaseOf(path));
-    const status = (file ?? database)?.status();
-    if (status === undefined) throw new SystemError(Errno.NOENT);
-    const views = (): CommittedView[] =>
-      this.#lockedAt(databaseOf(path)).map((inode) => this.#databases.get(inode)!.view);
-    if (path.endsWith("-shm")) this.#retireIndex(databaseOf(path));
-    const known = this.#sides.get(path);
-    if (known !== undefined) return known;
-    const side: SideInode = new SideInode(newId(), path, this.#root, status, views, () => {
-      if (this.#sides.get(path) === side) this.#sides.delete(path);
-    });
-    this.#sides.set(path, side);
-    if (path.endsWith("-shm")) this.#indexed.set(side, this.#identityAt(databaseOf(path)));
-    return side;
+    this.sides = new StandbySides(
+      root,
+      (path) => readers.isFollowed(path),
+      (path) => this.#lockedAt(path).map((file) => ({ file, view: this.#databases.get(file)!.view })),
+    );
   }
 
   amendRead(inode: Inode, at: number, bytes: Uint8Array): Uint8Array {
@@ -206,7 +182,7 @@ export class StandbyReads {
     return database.ready = database.ready.catch(() => {}).then(async () => {
       this.#followPath(file, view.path);
       if (!await view.update()) return;
-      const sides = SIDES.flatMap((side) => this.#sides.get(`${view.path}-${side}`) ?? []);
+      const sides = this.sides.of(view.path);
       for (const side of sides) side.noteChange();
       await Promise.all([file, ...sides].map(({ id }) => this.#channel.invalidate(id, 0, 0)));
     });
@@ -237,24 +213,10 @@ export class StandbyReads {
     );
     const mayHaveFormerSchema = (file: LocalInode): boolean =>
       (this.#databases.get(file)!.rollbackModeSince ?? Infinity) < file.followCount;
-    this.#retireIndex(path);
-    if (this.#sides.get(index.path) !== index || files.length > 1 || files.some(mayHaveFormerSchema)) {
+    if (!this.sides.isCurrent(index) || files.length > 1 || files.some(mayHaveFormerSchema)) {
       this.#fail(path, "the owner replaced it after a connection was opened; reopen the connection");
     }
     for (const file of files) this.#databases.get(file)!.walUsers.set(user, index);
-  }
-
-  /** A replacement gets a new index, whose locks are independent of the former file's connections. */
-  #retireIndex(database: Path): void {
-    const index = this.#sides.get(`${database}-shm`);
-    if (index !== undefined && this.#indexed.get(index) !== this.#identityAt(database)) {
-      this.#sides.delete(index.path);
-    }
-  }
-
-  #identityAt(path: Path): string | undefined {
-    using file = openBelow(this.#root, path, Open.PATH);
-    return file && identityOf(file.status());
   }
 
   #fail(database: Path, reason: string): never {
@@ -265,11 +227,6 @@ export class StandbyReads {
   #lockedAt(path: Path): LocalInode[] {
     return [...this.#locked.get(path) ?? []];
   }
-}
-
-function hasEntry(parent: LocalInode, name: string): boolean {
-  using entry = openLink({ parent, name });
-  return entry !== undefined;
 }
 
 function isSharedLock({ first }: RangeLock): boolean {

@@ -1,0 +1,83 @@
+import { SIDE_SUFFIX } from "../../../core/mount/directory/exclusions.ts";
+import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
+import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
+import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
+import { SIDES } from "../../../core/mount/mounted_database.ts";
+import type { Descriptor } from "../system/descriptor.ts";
+import { Errno, Open, SystemError } from "../system/libc.ts";
+import { identityOf, type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.ts";
+import { openBelow, SideInode } from "./side_inode.ts";
+
+/** Returns the database files at a path that have SQLite's lock. A replaced file shares its path. */
+type LockedFiles = (database: Path) => { readonly file: LocalInode; readonly view: CommittedView }[];
+
+/** The inodes of a standby's journals, WALs and WAL indexes. */
+export class StandbySides {
+  readonly #root: Descriptor;
+  readonly #isFollowed: (path: Path) => boolean;
+  readonly #lockedAt: LockedFiles;
+  readonly #sides = new Map<Path, SideInode>();
+  /** The identity of the database file that each WAL index belongs to. */
+  readonly #indexed = new WeakMap<SideInode, string | undefined>();
+
+  constructor(root: Descriptor, isFollowed: (path: Path) => boolean, lockedAt: LockedFiles) {
+    this.#root = root;
+    this.#isFollowed = isFollowed;
+    this.#lockedAt = lockedAt;
+  }
+
+  /**
+   * Returns undefined unless the name is a side file's. A reader in WAL mode needs both of its files, so they exist
+   * while their database is locked. The kernel must not remember that one is missing.
+   */
+  find({ parent, name }: Link, newId: () => number): SideInode | undefined {
+    const directory = SIDE_SUFFIX.test(name) ? rawPathOf(parent) : undefined;
+    const path = directory === undefined ? undefined : joinPath(directory, name);
+    if (path === undefined || !this.#isFollowed(path)) return undefined;
+    using file = openBelow(this.#root, path, Open.PATH);
+    if (file === undefined && hasEntry(parent, name)) return undefined;
+    const database = databaseOf(path);
+    const [locked] = path.endsWith("-journal") ? [] : this.#lockedAt(database);
+    const status = (file ?? locked?.file)?.status();
+    if (status === undefined) throw new SystemError(Errno.NOENT);
+    const views = (): CommittedView[] => this.#lockedAt(database).map(({ view }) => view);
+    if (path.endsWith("-shm")) this.#retireIndex(database);
+    const known = this.#sides.get(path);
+    if (known !== undefined) return known;
+    const side: SideInode = new SideInode(newId(), path, this.#root, status, views, () => {
+      if (this.#sides.get(path) === side) this.#sides.delete(path);
+    });
+    this.#sides.set(path, side);
+    if (path.endsWith("-shm")) this.#indexed.set(side, this.#identityAt(database));
+    return side;
+  }
+
+  /** Returns the side files of a database that the kernel knows. */
+  of(database: Path): SideInode[] {
+    return SIDES.flatMap((side) => this.#sides.get(`${database}-${side}`) ?? []);
+  }
+
+  /** Whether a WAL index belongs to the file that now has its database's path. */
+  isCurrent(index: SideInode): boolean {
+    this.#retireIndex(databaseOf(index.path));
+    return this.#sides.get(index.path) === index;
+  }
+
+  /** A replacement gets a new index, whose locks are independent of the former file's connections. */
+  #retireIndex(database: Path): void {
+    const index = this.#sides.get(`${database}-shm`);
+    if (index !== undefined && this.#indexed.get(index) !== this.#identityAt(database)) {
+      this.#sides.delete(index.path);
+    }
+  }
+
+  #identityAt(path: Path): string | undefined {
+    using file = openBelow(this.#root, path, Open.PATH);
+    return file && identityOf(file.status());
+  }
+}
+
+function hasEntry(parent: LocalInode, name: string): boolean {
+  using entry = openLink({ parent, name });
+  return entry !== undefined;
+}

@@ -55,7 +55,7 @@ export class ReplicatedDirectory {
 
   get request(): Pick<MountRequest, "directory" | "position" | "setAside"> {
     const { record, follower, setAside } = this.#state;
-    return { directory: record, position: follower.version, setAside: setAside.count() };
+    return { directory: record, position: follower.visibleVersion, setAside: setAside.count() };
   }
 
   /** Checks the local files, and downloads the cluster's. Call this before acquiring the lease. */

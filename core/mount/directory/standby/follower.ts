@@ -36,6 +36,8 @@ export class Follower {
   #turn: Promise<void> = Promise.resolve();
   /** The highest inode that the last complete pass could have given a name. */
   #lastInode = 0;
+  /** The version of the last pass that no reader kept from a file. */
+  #undeferredVersion = 0;
   readonly #copy: WorkingCopy;
   readonly #tree: StoredTree;
   readonly #setAside: SetAside;
@@ -56,6 +58,11 @@ export class Follower {
     const { byPath, disk } = this.#copy;
     return this.version !== undefined &&
       this.held.deferred.values().every((path) => byPath.has(path) || disk.status(path) === undefined);
+  }
+
+  /** Every file has the changes up to this version, including the files that have readers. */
+  get visibleVersion(): number | undefined {
+    return this.version && Math.min(this.version, this.#undeferredVersion);
   }
 
   get idle(): Promise<void> {
@@ -223,6 +230,7 @@ export class Follower {
       throw error;
     }
     this.version = listing.head.version;
+    if (this.held.deferred.size === 0) this.#undeferredVersion = this.version;
     this.#lastInode = listing.head.lastInode;
     this.#ahead.clear();
     // The other files have not changed since the last pass, so that had no later chunks to add.

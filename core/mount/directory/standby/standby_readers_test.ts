@@ -154,6 +154,26 @@ Deno.test("a reader also finds the files that were saved before its state, and i
     match(standby.log, /^(A reader of dir\/db waits for the cluster: no leader\n)$/);
   }));
 
+Deno.test("a standby does not report a version that a reader keeps from it", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    const follow = async (path: string, text: string) => {
+      await files.put(path, text).then(() => files.guard.sync());
+      await standby.follow();
+      return standby.directory.request.position;
+    };
+    await files.put("db", "1").then(() => files.guard.sync());
+    await standby.prepare();
+    const { readers, request: { position: first } } = standby.directory;
+    await readers.begin("db", RUNNING);
+    const second = await follow("other", "1");
+    ok(second! > first!);
+    deepStrictEqual([await follow("db", "2"), await follow("other", "2")], [second, second]);
+    readers.end("db");
+    await standby.follow();
+    strictEqual(standby.directory.request.position, owner.lease!.report().position);
+  }));
+
 Deno.test("overlapping readers get an update, and one that never ends causes a warning and few delays", () =>
   withMachines(async (owner, standby) => {
     const files = await owner.mount();

@@ -174,6 +174,28 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     );
   },
 
+  async "two connections of a process never share a WAL index across a replacement"({ owner, standby }) {
+    const path = `${standby.directory}/shared.db`;
+    const query = "SELECT * FROM t";
+    const arrives = (expected: string) =>
+      eventually(`${expected} arrives`, async () => await sqlite(path, query).catch(() => "") === expected);
+    await sqlite(`${owner.directory}/shared.db`, `${MODES.wal}; CREATE TABLE t AS SELECT 'former'`);
+    await arrives("former");
+    // The first connection opens the file now, and locks it only after the replacement.
+    await using reader = new ShellConnection(path);
+    await reader.run("SELECT 1");
+    const { ino } = statSync(path);
+    await sqlite(`${owner.directory}/new`, `${MODES.wal}; CREATE TABLE t AS SELECT 'new'`);
+    await script(owner.directory, "mv new shared.db");
+    await eventually("the name has another inode", () => Promise.resolve(statSync(path).ino !== ino));
+    await arrives("new");
+    for (const command of [".connection 1", `.open file:${path}`, `BEGIN; ${query}`, ".connection 0"]) {
+      await reader.run(command);
+    }
+    await rejects(reader.run(query), /I\/O error|lock/);
+    await standby.logged(/Cannot read shared.db on the standby: the owner replaced it/);
+  },
+
   async "a connection never reads a replacement with the former file's schema"({ owner, standby }) {
     // Both files have the same schema cookie, and each table has the other one's root page.
     const build = (name: string, mode: string, tables: string[]) =>

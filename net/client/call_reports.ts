@@ -66,8 +66,7 @@ export async function reported<Result>(
 ): Promise<Result> {
   const outer = (options as Traced)[TRACE];
   if (outer !== undefined) return await work(outer);
-  // A transaction's statements wait in a queue, where an async stack trace ends.
-  const call = new ReportedCall(target, statements, new CallTrace(target.inTransaction !== true));
+  const call = new ReportedCall(target, statements, new CallTrace(true));
   let result: Result | undefined;
   try {
     result = await work(call.trace);

@@ -115,6 +115,16 @@ Deno.test("an awaited call's error names the application's line, even beyond the
   }
 });
 
+Deno.test("beyond the budget for stacks, a failed request in a transaction names the application's line", async () => {
+  const fetch = () => Promise.resolve(Response.json({ error: { code: "sql_error" } }, { status: 400 }));
+  const db = new Client("a", { fetch, discover: false }).database("main");
+  const failed = db.transaction(async function applicationFunction(tx) {
+    for (let count = 0; count <= 1_000; count++) new CallTrace(true);
+    await tx.run("DELETE FROM t");
+  });
+  await rejects(failed, { stack: /applicationFunction/ });
+});
+
 Deno.test("beyond the budget for stacks, a raced call's error names the application's line when it recurs", async () => {
   const fetch = () => Promise.resolve(Response.json({ error: { code: "sql_error" } }, { status: 400 }));
   const db = new Client("a", { fetch, discover: false }).database("main");

@@ -4,7 +4,7 @@ import { isWalraftError } from "../walraft_error.ts";
 const FRAMES_MAX = 24;
 
 /** An error that several calls share keeps the stack of the first one. */
-const placed = new WeakSet<object>();
+const placed = new WeakMap<object, CallTrace>();
 
 /** Recording a stack costs more than the rest of a short call, so a process records only this many per period. */
 const STACK_BUDGET = { count: 1_000, periodMs: 10_000 } as const;
@@ -36,15 +36,17 @@ export class CallTrace {
   /** An error's own stack lacks any caller that did not `await` the call. */
   readonly #site: Error | undefined;
 
-  /** @param isAwaited whether an unbroken chain of `await` leads from each use of `place` to the application */
+  /** @param isAwaited whether an unbroken chain of `await` leads from the last use of `place` to the application */
   constructor(isAwaited = false) {
     this.#site = isAwaited && !takeStackBudget() ? undefined : errorWithFrames(FRAMES_MAX);
   }
 
   /** Gives a WalraftError the stack of the call, and returns it. */
   place<Thrown>(error: Thrown): Thrown {
-    if (!isWalraftError(error) || placed.has(error)) return error;
-    placed.add(error);
+    if (!isWalraftError(error)) return error;
+    // An async stack trace ends at a transaction's queue, so the call places its error again outside of that.
+    if (placed.has(error) && (placed.get(error) !== this || this.#site !== undefined)) return error;
+    placed.set(error, this);
     // V8 cannot follow `Promise.race` or a promise that is awaited later, so a recurring error must get a recorded stack.
     if (this.#site === undefined) stacksLeft = STACK_BUDGET.count;
     const stack = String((this.#site ?? errorWithFrames(FRAMES_MAX)).stack).replace(

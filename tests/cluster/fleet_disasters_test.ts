@@ -71,9 +71,11 @@ Deno.test("a lost cluster is replaced from its archive", { ignore: isMinioMissin
   // Applications have no access yet, and the restore reports a write by an admin.
   const application = fleet.client("a", { token: kept!.token, attemptsMax: 1 });
   await rejects(application.database("stayed").query("SELECT 1"), { code: "fleet_unavailable" });
-  match(
-    await fleet.fails("b", "backup", "--all", `${fleet.directory}/files`, "--timeout", "1s"),
-    /being restored/,
+  // On a busy machine, the short timeout can end an attempt before its response.
+  const backup = ["backup", "--all", `${fleet.directory}/files`, "--timeout", "1s"];
+  await eventually(
+    "a backup is rejected",
+    async () => /being restored/.test(await fleet.fails("b", ...backup)),
   );
   match(await fleet.fails("b", "move", "*", "--to", "b"), /cluster a is being restored/);
   equal((await fleet.client("a").locate("came")).state, "lost");

@@ -104,6 +104,7 @@ interface Progress {
   attempts: number;
   /** The attempts that do not count toward the limit. */
   outageAttempts: number;
+  lastFailure: WalraftError | undefined;
   /** Whether an earlier attempt may have committed. */
   mayHaveCommitted: boolean;
   /** All attempts use the same token until a node rejects it, so that a retry cannot run as another user. */
@@ -427,6 +428,7 @@ export class CallRunner {
   /** Records a failure, then either waits until the next attempt is due or throws the final error. */
   async #afterFailure(url: string, error: WalraftError, progress: Progress): Promise<void> {
     const { call, cluster, signal } = progress;
+    progress.lastFailure = error;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     if (signal.aborted) throw cancelled(progress);
     if (isOutOfFiles(error)) this.#queues?.onOutOfFiles(this.runtime.nowMs());
@@ -585,6 +587,7 @@ function newProgress(call: Call, cluster: ClusterLink, startMs: number): Progres
     unusable: NO_ERRORS,
     attempts: 0,
     outageAttempts: 0,
+    lastFailure: undefined,
     mayHaveCommitted: false,
     token: undefined,
     isTokenRefreshed: false,
@@ -617,11 +620,17 @@ function cancelled({ call, signal, mayHaveCommitted }: Progress): WalraftError {
   });
 }
 
-function timedOut({ call, mayHaveCommitted }: Progress, urls: readonly string[], hint: string): WalraftError {
+function timedOut(
+  { call, mayHaveCommitted, lastFailure }: Progress,
+  urls: readonly string[],
+  hint: string,
+): WalraftError {
+  const reason = lastFailure === undefined ? "" : ` (the last attempt failed: ${lastFailure.message})`;
   return new WalraftError({
     code: "timeout",
     message:
-      `No response to ${call.method} ${call.path} within ${call.timeoutMs} ms from ${urls.join(", ")}` + hint,
+      `No response to ${call.method} ${call.path} within ${call.timeoutMs} ms from ${urls.join(", ")}` +
+      reason + hint,
     retry: mayHaveCommitted ? "with_key" : "safe",
     mayHaveCommitted,
     idempotencyKey: call.idempotencyKey,

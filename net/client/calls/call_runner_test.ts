@@ -331,3 +331,17 @@ Deno.test("the error for a host with several addresses gives each reason once", 
     message: "Cannot reach http://a: connect ECONNREFUSED ::1:80, connect ETIMEDOUT",
   });
 });
+
+Deno.test("a call whose backoff overruns its deadline names its last failure", async () => {
+  const { runner, runtime, hosts } = open([
+    failure("fleet_unavailable", { retry: "safe", message: "restoring" }, 503),
+  ]);
+  const [nowMs, sleep] = [runtime.nowMs.bind(runtime), runtime.sleep.bind(runtime)];
+  runtime.sleep = (ms, signal) => {
+    if (hosts.length === 0) return sleep(ms, signal);
+    runtime.nowMs = () => nowMs() + WRITE.timeoutMs;
+    return Promise.resolve();
+  };
+  await rejects(runner.run(WRITE), { code: "timeout", message: /last attempt failed: restoring/ });
+  equal(hosts.length, 1);
+});

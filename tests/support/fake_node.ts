@@ -26,7 +26,7 @@ const server = Deno.serve({ hostname: http.host, port: http.port, onListen: () =
     id: i + 1,
     role: i === 0 ? "leader" : "voter",
     http_address: `127.0.0.1:${port}`,
-    raft_address: `127.0.0.1:${port + 1_000}`,
+    raft_address: `127.0.0.1:${port + ports.length}`,
   }));
   return Response.json({
     node_id: position,

@@ -105,10 +105,10 @@ async function withCluster(
   const { environment = {}, ...given } = fields;
   const dataDirectory = given.dataDirectory ?? await Deno.makeTempDir();
   const nodes = given.nodes ?? 2;
-  const httpPort = freePorts(nodes);
+  const httpPort = freePorts(2 * nodes);
   const context = fakeContext(nodes, httpPort, environment);
   const ended = CLUSTER.run(
-    options({ nodes, httpPort, raftPort: httpPort + 1_000, ...given, dataDirectory }),
+    options({ nodes, httpPort, raftPort: httpPort + nodes, ...given, dataDirectory }),
     context,
   );
   try {
@@ -145,7 +145,7 @@ Deno.test("cluster starts nodes, prints ready, stops them, and restarts on the s
     await context.output.printed(/^ready /m);
     const [one, two] = [httpPort, httpPort + 1].map((port) => `http://127.0.0.1:${port}`);
     assert.match(context.output.out, new RegExp(`^ready ${one} ${two}\\n$`, "m"));
-    const join = `join 127.0.0.1:${httpPort + 1_000} 127.0.0.1:${httpPort + 1_001}`;
+    const join = `join 127.0.0.1:${httpPort + 2} 127.0.0.1:${httpPort + 3}`;
     for (const name of ["node-1", "node-2"]) {
       assert.ok(
         context.output.err.includes(`${name} | started ${join} token secret-token\n`),
@@ -211,10 +211,10 @@ Deno.test("cluster can be stopped while it starts", async () => {
 
 Deno.test("DevelopmentCluster kills and restarts a node without reporting its exit", async () => {
   const dataDirectory = await Deno.makeTempDir();
-  const httpPort = freePorts(2);
+  const httpPort = freePorts(4);
   const context = fakeContext(2, httpPort, {});
   const cluster = new DevelopmentCluster(
-    options({ nodes: 2, httpPort, raftPort: httpPort + 1_000, dataDirectory }),
+    options({ nodes: 2, httpPort, raftPort: httpPort + 2, dataDirectory }),
     context,
   );
   try {

@@ -1,5 +1,5 @@
 /** SQLite's readers on a standby, while the owner writes. Every transaction keeps the total of the balances. */
-import { doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
+import { doesNotMatch, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { existsSync, statSync } from "node:fs";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { rotating } from "../support/rotation.ts";
@@ -223,6 +223,29 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
       await rejects(reader.run(query), /I\/O error|lock/);
       await standby.logged(new RegExp(`Cannot read ${name} on the standby: the owner replaced it`));
     }));
+  },
+
+  async "a connection fails after the owner has deleted its database"({ owner, standby, create }) {
+    const [writer, , path] = await create("deleted.db", MODES.delete);
+    await writer[Symbol.asyncDispose]();
+    await using reader = new ShellConnection(path);
+    await reader.run(TOTAL);
+    await script(owner.directory, "rm deleted.db");
+    await eventually("the file is gone", () => Promise.resolve(!existsSync(path)));
+    await rejects(reader.run(TOTAL), /I\/O error|lock/);
+    await standby.logged(/Cannot read deleted.db on the standby: the owner deleted or moved it/);
+  },
+
+  async "a directory or link can have the name of a side file"({ owner, standby }) {
+    await script(
+      owner.directory,
+      "mkdir travel-journal; echo day 1 > travel-journal/entry; ln -s travel-journal/entry latest-wal",
+    );
+    await eventually(
+      "both arrive",
+      async () => await script(standby.directory, "cat latest-wal").catch(() => "") === "day 1",
+    );
+    throws(() => statSync(`${standby.directory}/absent-wal`), { code: "ENOENT" });
   },
 
   async "a backup in steps ends although the WAL has no frames"({ owner, standby, create }) {

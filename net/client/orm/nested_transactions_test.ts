@@ -336,6 +336,26 @@ test("roll back alone after thousands of their parent's reads", [2], async (orm)
   });
 });
 
+Deno.test("nested transactions count every table as changed once their writes are too long to remember", async () => {
+  const check = async (comment: string) => {
+    const reads = new OuterReads();
+    reads.noteWrite(`DELETE FROM t -- ${comment}`);
+    let count = 0;
+    const run = () => Promise.resolve({ columns: ["n"], rows: [{ n: count++ }] } as never);
+    await OuterReads.run({ sql: "SELECT random() FROM other", params: [], run }, [reads]);
+    const schema = ["t", "other"].map((name) => ({
+      type: "table" as const,
+      name,
+      target: name,
+      sql: "",
+      isVirtual: 0,
+    }));
+    await reads.requireUnchanged(MINE, () => Promise.resolve(schema));
+  };
+  await check("short");
+  await assert.rejects(check("x".repeat(OUTER_BYTES_MAX)), /its parent had read/);
+});
+
 Deno.test("nested transactions remember a limited number of small reads", async () => {
   const reads = new OuterReads();
   const read = { sql: "", params: [], run: () => Promise.resolve({ columns: [], rows: [] } as never) };

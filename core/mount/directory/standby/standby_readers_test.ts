@@ -171,7 +171,9 @@ Deno.test("a standby does not report a version that a reader keeps from it", () 
     deepStrictEqual([await follow("db", "2"), await follow("other", "2")], [second, second]);
     readers.end("db");
     await standby.follow();
-    strictEqual(standby.directory.request.position, owner.lease?.report?.().position);
+    const { position } = standby.directory.request;
+    ok(position! > second!);
+    strictEqual(position, owner.lease?.report?.().position);
   }));
 
 Deno.test("overlapping readers get an update, and one that never ends causes a warning and few delays", () =>

@@ -19,6 +19,7 @@ export const RELEASE_0_8 = "8d774bb4ebb5498998332575b2bf606007645551";
 export const RELEASE_0_9 = "1fcd25d649b622805c3664af38dbbe87016fa1dd";
 export const RELEASE_0_10 = "252f1d961f4b85c13a61e3f5f321022bf325ab61";
 export const RELEASE_0_11 = "82751b99f9766cdfed709a112b02497ce88257d0";
+export const RELEASE_0_12 = "494cf57de0f459b59dd9cae37d8f6744e1a34510";
 
 /** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
@@ -34,6 +35,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_9,
   RELEASE_0_10,
   RELEASE_0_11,
+  RELEASE_0_12,
 ];
 
 /** The releases that have no procedures, write options, branches or archive. */

@@ -73,11 +73,11 @@ export const ERROR_CODES = {
     "Another write changed data that this transaction read, or its executor was lost.",
   ),
   /**
-   * SQLite crashed while running this request, or the request is blocked after causing two crashes. Change the statement,
-   * and check the server log for the cause.
+   * SQLite crashed or overran the timeout, or the request is blocked after doing so twice. Change the statement or raise the
+   * timeout, and check the server log for the cause.
    */
   engine_failed: never(
-    "SQLite crashed while running this request, or the request is blocked after causing two crashes.",
+    "SQLite crashed or overran the timeout, or the request is blocked after doing so twice.",
   ),
   /** The procedure threw an error, and its changes were rolled back. See `thrown` for the error and its stack trace. */
   procedure_failed: never("The procedure threw an error, and its changes were rolled back."),

@@ -96,7 +96,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     ...poolMetrics(pool),
     gauge(
       "refused_statements",
-      "Statements that are temporarily rejected because they crashed executors",
+      "Statements that are temporarily rejected because they crashed or hung executors",
       quarantine.rejected().length,
     ),
     ...callMetrics(pool),

@@ -143,3 +143,35 @@ Deno.test("a quarantined statement is released when it succeeds in a transaction
   await cluster.finish(transaction.commit(5_000));
   await cluster.close();
 });
+
+for (const [kind, id] of [["query", 2], ["write", 1], ["write", 2], ["transaction", 1]] as const) {
+  Deno.test(`a ${kind} at node ${id} that only timed out is not said to have crashed, and runs with a longer timeout`, async () => {
+    const cluster = await NodeCluster.start(3);
+    await cluster.execute("CREATE TABLE t (v)");
+    cluster.isEndless = ({ parameters }) => Object.values(parameters).includes(DEADLY);
+    const statement: Statement = { sql: INSERT, parameters: [DEADLY] };
+    const run = async (timeoutMs: number): Promise<unknown> => {
+      if (kind === "query") return cluster.rows(id, "SELECT ?", { parameters: [DEADLY], timeoutMs });
+      if (kind === "write") {
+        return cluster.finish(cluster.write(id, INSERT, { statements: [statement], timeoutMs }));
+      }
+      const transaction = await cluster.finish(
+        cluster.node(1).beginTransaction("main", { access: "write", timeoutMs: 5_000 }),
+      );
+      const options = { format: "json", rowShape: "arrays", timeoutMs } as const;
+      await cluster.finish(
+        Promise.try(() => transaction.run(statement, options)).finally(() => transaction.rollback(5_000)),
+      );
+    };
+    for (let times = 0; times < 2; times++) {
+      await rejects(run(500), { message: /time limit/ });
+      await cluster.advance(2_000);
+    }
+    await rejects(run(500), { code: "engine_failed", message: /it timed out 2 times/ });
+    match((await troubleOf(cluster, 3)).join(), /because it timed out 2 times; .* above \d{3} ms: /);
+    cluster.isEndless = () => false;
+    await run(1_000);
+    await run(500);
+    await cluster.close();
+  });
+}

@@ -117,6 +117,8 @@ interface ExecutorSite {
   readonly sessionBytesMax?: number | undefined;
   /** Whether the statement crashes its executor. */
   readonly isDeadly?: ((statement: Statement) => boolean) | undefined;
+  /** Whether the statement runs until its executor is killed. */
+  readonly isEndless?: ((statement: Statement) => boolean) | undefined;
   /** Whether an executor that starts now fails before it is ready. */
   readonly failsToStart?: () => boolean;
   /** Called when an executor receives a transaction that began on the main thread. */
@@ -164,6 +166,8 @@ export class NodeCluster {
   tuningOf: (id: NodeId) => NodeTuning = () => ({});
   /** Selects the statements that crash their executor. */
   isDeadly: (statement: Statement) => boolean = () => false;
+  /** Selects the statements that run until their executor is killed. */
+  isEndless: (statement: Statement) => boolean = () => false;
   /** The nodes on which new executors fail to start. */
   readonly failingStarts = new Set<NodeId>();
   /** The number of transactions that moved from a main thread to an executor. */
@@ -286,6 +290,7 @@ export class NodeCluster {
           ...shell,
           sessionBytesMax,
           isDeadly: (statement) => this.isDeadly(statement),
+          isEndless: (statement) => this.isEndless(statement),
           failsToStart: () => this.failingStarts.has(id),
           onHandover: () => this.handoverCount++,
         },
@@ -479,7 +484,8 @@ export function startExecutor(
           if (!isAlive) return;
           isCulprit = site.isDeadly !== undefined && statementsOf(message).some(site.isDeadly);
           if (isCulprit) throw new Error("out of memory");
-          return core.handle(copy);
+          isCulprit = site.isEndless !== undefined && statementsOf(message).some(site.isEndless);
+          return isCulprit ? new Promise(() => {}) : core.handle(copy);
         });
         if (site.disturb !== undefined) work = work.then(site.disturb);
         work = work.catch(async (error) => {
@@ -494,7 +500,8 @@ export function startExecutor(
         jobToStop = jobId;
       },
       lowerPriority: () => {},
-      terminate: () => {
+      terminate: (isHung) => {
+        if (isHung && isAlive && isCulprit) setImmediate(onDied, "ended with SIGKILL", true);
         isAlive = false;
       },
     };

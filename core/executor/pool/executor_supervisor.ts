@@ -143,7 +143,8 @@ export class ExecutorSupervisor {
             return this.#options.onFatal(`${name} ${reason}; ${FAILED_STARTS_MAX} executors failed to start`);
           }
           this.lose(slot, reason, isCulprit ? "crashed" : "killed");
-          if (isCulprit && slot.lostWork !== undefined) this.#options.quarantine.recordCrash(slot.lostWork);
+          if (!isCulprit || slot.lostWork === undefined) return;
+          this.#options.quarantine.recordCrash(slot.lostWork, slot.exceededMs);
         },
       });
     });
@@ -170,6 +171,7 @@ export class ExecutorSupervisor {
     const works = slot.isReady && cause !== "preempted" ? slot.runningJobs.flatMap(worksOf) : [];
     this.#options.quarantine.lost(works);
     if (works.length === 1) slot.lostWork = works[0];
+    if (cause === "hung") slot.noteTimeout(this.#options.clock.nowMs());
     // The kill may be delayed only if the executor is hung and was running a single statement. An executor
     // that copies files must exit before another copy starts.
     slot.terminate(cause === "hung" && slot.lostWork !== undefined);

@@ -114,10 +114,13 @@ export const RERUNS_MAX = 2;
 export class ExecutorLost extends Error {
   /** Whether this work may have caused the loss. If not, it may be resent. */
   readonly isCulprit: boolean;
+  /** Whether the executor was killed because it did not stop at a time limit. */
+  readonly isTimeout: boolean;
 
-  constructor(isCulprit: boolean) {
+  constructor(isCulprit: boolean, isTimeout = false) {
     super("The executor was lost");
     this.isCulprit = isCulprit;
+    this.isTimeout = isTimeout;
   }
 }
 

@@ -203,9 +203,9 @@ export class SqlPool {
   async read(view: View, query: PoolQuery): Promise<EncodedFields> {
     this.#requireRunning();
     const { database } = view;
-    const { quarantine } = this.#options;
+    const { quarantine, clock } = this.#options;
     const work = workOf(database, query);
-    const isOnProbation = quarantine.admit(work);
+    const isOnProbation = quarantine.admit(work, query.timeoutMs ?? query.deadlineMs - clock.nowMs());
     this.#scheduleCheck();
     // Page jobs read pages for backups and for other nodes, so the quota does not apply to them.
     const percent = query.kind === "pages" ? undefined : this.#options.executorPercent?.(database);

@@ -93,6 +93,8 @@ export class ExecutorSlot {
   isLost = false;
   /** The work that the executor was running when it was lost. Set only if the executor had no other work. */
   lostWork: Work | undefined;
+  /** The timeout that its job exceeded, if it was killed for that reason. */
+  exceededMs: Milliseconds | undefined;
   /** Whether the executor is reserved for slow statements. */
   isSlow = false;
   hasLowPriority = false;
@@ -370,6 +372,12 @@ export class ExecutorSlot {
       this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + LIMITS.statementMsMax + HUNG_GRACE_MS);
     }
     return nowMs > this.#deadlineMs;
+  }
+
+  /** Sets `exceededMs`. A job that waited or was canceled did not get its whole timeout. */
+  noteTimeout(nowMs: Milliseconds): void {
+    const { runMsMax = Infinity, timeoutMs = runMsMax } = this.#jobs.get(this.#watched) ?? {};
+    this.exceededMs = Math.min(timeoutMs, nowMs - this.#watchedSinceMs);
   }
 
   /** Gives the running job its whole time limit again, because it has reported progress. */

@@ -503,7 +503,7 @@ export class WriterPool {
       if (job.isHandedOver && job.work.kind === "transaction" && !isCulprit && this.#isCurrent(slot, job)) {
         // The job holds the whole transaction, so another executor can run it.
         this.onClosed(slot, job.jobId);
-      } else this.#ended(slot, job.jobId)?.settle(new ExecutorLost(isCulprit));
+      } else this.#ended(slot, job.jobId)?.settle(new ExecutorLost(isCulprit, cause === "hung"));
     }
     for (const database of slot.writers) {
       const session = this.#sessions.get(database);

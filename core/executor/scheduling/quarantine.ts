@@ -18,7 +18,7 @@ export interface Work {
   readonly caller?: Caller | undefined;
 }
 
-/** A report that a unit of work has crashed executors. Nodes send these reports to each other. */
+/** A report that a unit of work has crashed or hung executors. Nodes send these reports to each other. */
 export interface EndedExecutors {
   /** A digest of the database name, SQL, parameters and user, which identifies the work. */
   readonly digest: string;
@@ -31,12 +31,14 @@ export interface EndedExecutors {
    */
   readonly bytes: number;
   readonly count: number;
-  /** The time since the last crash. */
+  /** The longest timeout that the work exceeded. Omitted if it has crashed, and by releases before 0.13. */
+  readonly timeoutMs?: Milliseconds;
+  /** The time since the last executor ended. */
   readonly agoMs: Milliseconds;
 }
 
 /** Work that every node currently rejects. */
-export interface RefusedStatement extends Pick<EndedExecutors, "database" | "sql"> {
+export interface RefusedStatement extends Pick<EndedExecutors, "database" | "sql" | "timeoutMs"> {
   readonly endedExecutors: number;
   /** The time until the work may be retried. */
   readonly againInMs: Milliseconds;
@@ -55,12 +57,14 @@ interface QuarantineDeps {
 
 /** A single crash may be a coincidence. */
 const CRASHES_BEFORE_QUARANTINE = 2;
+/** A call must exceed a recorded timeout by this factor, because calls arrive with different parts of the same timeout. */
+const LONGER_FACTOR = 1.1;
 
 /**
  * Tracks work that may have crashed an executor. When an executor is lost, its work is put on probation. Such
  * work gets an executor to itself, so that another crash affects no other request. If the work crashes an
  * executor twice during probation, it is rejected for several minutes and then gets one more attempt. A
- * successful run ends the probation.
+ * successful run ends the probation. Work that only timed out may also run with a longer timeout.
  */
 export class Quarantine {
   readonly #deps: QuarantineDeps;
@@ -87,11 +91,12 @@ export class Quarantine {
    * @returns whether the work is on probation
    * @throws NodeError `engine_failed` if the work is quarantined
    */
-  admit(work: Work): boolean {
+  admit(work: Work, timeoutMs: Milliseconds): boolean {
     const entry = this.#find(work);
     if (entry === undefined) return false;
     const againInMs = this.#againInMs(entry);
-    if (againInMs > 0) throw rejection(entry, againInMs);
+    const hasMoreTime = entry.timeoutMs !== undefined && timeoutMs > LONGER_FACTOR * entry.timeoutMs;
+    if (againInMs > 0 && !hasMoreTime) throw rejection(entry, againInMs);
     return true;
   }
 
@@ -100,9 +105,12 @@ export class Quarantine {
     for (const work of works) if (work.statements.length > 0) this.#add(work, 0);
   }
 
-  /** Records that the work crashed an executor while running alone. */
-  recordCrash(work: Work): void {
-    if (work.statements.length > 0) this.#deps.report(this.#reportOf(this.#add(work, 1)));
+  /**
+   * Records that the work ended an executor while running alone.
+   * @param timeoutMs set if the executor did not crash, but was killed because the work exceeded this timeout
+   */
+  recordCrash(work: Work, timeoutMs?: Milliseconds): void {
+    if (work.statements.length > 0) this.#deps.report(this.#reportOf(this.#add(work, 1, timeoutMs)));
   }
 
   /** Ends the probation of a unit of work after the work succeeds. */
@@ -124,22 +132,29 @@ export class Quarantine {
 
   rejected(): RefusedStatement[] {
     return this.#known().flatMap((entry) => {
-      const { database, sql, count } = entry;
+      const { database, sql, count, timeoutMs } = entry;
       const againInMs = this.#againInMs(entry);
-      return againInMs > 0 ? [{ database, sql, endedExecutors: count, againInMs }] : [];
+      const cause = timeoutMs !== undefined && { timeoutMs };
+      return againInMs > 0 ? [{ database, sql, endedExecutors: count, againInMs, ...cause }] : [];
     });
   }
 
-  #add(work: Work, ended: number): QuarantineEntry {
+  #add(work: Work, ended: number, timeoutMs?: Milliseconds): QuarantineEntry {
     const { database } = work;
     const statements = identifyingStatements(work);
     const digest = digestOfWork(database, statements);
+    const known = this.#quarantine.get(digest);
+    const count = known?.count ?? 0;
+    const hasCrashed = (count > 0 && known?.timeoutMs === undefined) ||
+      (ended > 0 && timeoutMs === undefined);
+    const onlyTimedOut = count + ended > 0 && !hasCrashed;
     return this.#set({
       digest,
       database,
       sql: textWithoutValues(statements[0]?.sql ?? ""),
       bytes: statementsSize(statements),
-      count: (this.#quarantine.get(digest)?.count ?? 0) + ended,
+      count: count + ended,
+      ...onlyTimedOut && { timeoutMs: Math.ceil(Math.max(timeoutMs ?? 0, known?.timeoutMs ?? 0)) },
       lostMs: this.#deps.clock.nowMs(),
     });
   }
@@ -208,10 +223,11 @@ function digestOfWork(database: string, statements: readonly Statement[]): strin
   return digestOf(toBytes({ database, statements })).toHex();
 }
 
-function rejection({ count }: QuarantineEntry, againInMs: Milliseconds): NodeError {
-  return new NodeError(
-    "engine_failed",
-    `Cannot run the statement: with these values it has crashed ${count} executor processes; ` +
-      `all nodes reject it for the next ${Math.ceil(againInMs / 60_000)} min`,
-  );
+function rejection({ count, timeoutMs }: QuarantineEntry, againInMs: Milliseconds): NodeError {
+  const period = `all nodes reject it for the next ${Math.ceil(againInMs / 60_000)} min`;
+  const reason = timeoutMs === undefined
+    ? `it has crashed ${count} executor processes; ${period}`
+    : `it timed out ${count} times and could not be interrupted; ${period}, unless its timeout is well above ` +
+      `${timeoutMs} ms; make it faster or raise the timeout`;
+  return new NodeError("engine_failed", `Cannot run the statement: with these values ${reason}`);
 }

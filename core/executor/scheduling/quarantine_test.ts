@@ -23,9 +23,9 @@ function work(parameters: SqlParameters = [], sql = "SELECT f(?)", database = "m
   return { database, statements: [{ sql, parameters }] };
 }
 
-function isRejected(quarantine: Quarantine, what: Work): boolean {
+function isRejected(quarantine: Quarantine, what: Work, timeoutMs = 1_000): boolean {
   try {
-    quarantine.admit(what);
+    quarantine.admit(what, timeoutMs);
     return false;
   } catch (error) {
     return error instanceof NodeError && error.code === "engine_failed" && error.retry === "never";
@@ -50,7 +50,7 @@ Deno.test("Quarantine rejects work that crashed two executors alone, but not the
   strictEqual(events.length, 0);
   clock.ms = MINUTE_MS;
   quarantine.recordCrash(work(["a"]));
-  throws(() => quarantine.admit(work(["a"])), /has crashed 2 executor processes; .* next 5 min$/);
+  throws(() => quarantine.admit(work(["a"]), Infinity), /has crashed 2 executor processes; .* next 5 min$/);
   deepStrictEqual(events, ["statement_refused"]);
   const others = [work(["b"]), work([1]), work(["a"], "SELECT g(?)"), work(["a"], "SELECT f(?)", "other")];
   deepStrictEqual(
@@ -119,5 +119,29 @@ Deno.test("Quarantine rejects a call only for the user whose call crashed, even 
     for (let times = 0; times < 2; times++) quarantine.recordCrash(as(callerOf("ann")));
     const callers = [callerOf("ann"), callerOf("ann", '{"jti":2}'), callerOf("bob"), TRUSTED_CALLER];
     deepStrictEqual(callers.map((each) => isRejected(quarantine, as(each))), [true, true, false, false]);
+  }
+});
+
+Deno.test("Quarantine admits work that only timed out if it has more time, also on other nodes", () => {
+  const [{ quarantine, reported }, other] = [bench(), bench()];
+  for (const timeoutMs of [999.5, 500]) {
+    quarantine.lost([work()]);
+    quarantine.recordCrash(work(), timeoutMs);
+  }
+  other.quarantine.learn(reported[1]!);
+  for (const each of [quarantine, other.quarantine]) {
+    throws(() => each.admit(work(), 1_000), /values it timed out 2 times .* above 1000 ms; make it faster/);
+    deepStrictEqual([1_050, 1_200].map((ms) => isRejected(each, work(), ms)), [true, false]);
+    strictEqual(each.rejected()[0]?.timeoutMs, 1_000);
+  }
+  quarantine.recordCrash(work(), 1_200);
+  deepStrictEqual([1_200, 2_000].map((ms) => isRejected(quarantine, work(), ms)), [true, false]);
+});
+
+Deno.test("Quarantine ignores the timeout of work that has also crashed", () => {
+  for (const timeouts of [[undefined, 500], [500, undefined]]) {
+    const { quarantine } = bench();
+    for (const timeoutMs of timeouts) quarantine.recordCrash(work(), timeoutMs);
+    throws(() => quarantine.admit(work(), 60_000), /has crashed/);
   }
 });

@@ -115,7 +115,7 @@ export class Batch implements WriteLockHolder {
     if (isOneTooLarge && this.#writes.length > 1) this.#releaseLock(this.#writes, true);
     else if (error instanceof NodeError) this.#fail(error);
     else if (error.isCulprit && this.#writes.length === 1) {
-      this.#fail(engineLost("Write stopped: the executor"));
+      this.#fail(engineLost("Write stopped: the executor", error.isTimeout));
     } else this.#releaseLock(this.#writes, error.isCulprit);
   }
 
@@ -242,12 +242,15 @@ export class Batch implements WriteLockHolder {
 
   /** Enforces deadlines and cancellations unless an executor does. Pages of an abandoned batch are never proposed. */
   expire(nowMs: Milliseconds): void {
-    if (!this.#writer.waitsForExecutor && !this.#isOverdue(nowMs)) return;
+    const { waitsForExecutor } = this.#writer;
+    if (!waitsForExecutor && !this.#isOverdue(nowMs)) return;
     const isLate = ({ deadlineMs }: PendingWrite): boolean => deadlineMs <= nowMs;
     if (this.#cancelled.size === 0 && !this.#writes.some(isLate)) return;
     this.#isLost = true;
     this.#writer.deps.pool.closeWriter(this.#writer.database);
-    for (const write of this.#writes.filter(isLate)) write.reject(noExecutor());
+    for (const write of this.#writes.filter(isLate)) {
+      write.reject(waitsForExecutor ? noExecutor() : overran());
+    }
     this.#releaseLock(this.#writes.filter((write) => !isLate(write)));
   }
 
@@ -275,6 +278,12 @@ export class Batch implements WriteLockHolder {
     this.#stop();
     return "stopping";
   }
+}
+
+function overran(): NodeError {
+  const message = "Write exceeded its time limit in an executor; nothing was logged; " +
+    "make it faster or raise the timeout, and check walraft activity for other slow statements";
+  return new NodeError("timeout", message);
 }
 
 function onlyDeletes({ request }: PendingWrite): boolean {

@@ -177,7 +177,7 @@ export class OpenTransaction implements Transaction, WriteLockHolder {
     const rowids = isDescribed === true ? undefined : concurrent.rowidsOf(database);
     const statement = rowids?.reserve(sent) ?? sent;
     const work = { database, statements: [statement] };
-    const isOnProbation = quarantine.admit(work);
+    const isOnProbation = quarantine.admit(work, runMsMax);
     this.#sql = statement.sql;
     const running = this.#runStep(
       { kind: "run", statement, isDescribed, format, rowShape, runMsMax },
@@ -586,8 +586,8 @@ export function unconfirmed(cause: NodeError): NodeError {
   return new NodeError(cause.mayHaveCommitted ? "timeout" : cause.code, message, {}, { cause });
 }
 
-function executorLost({ isCulprit }: ExecutorLost): NodeError {
-  if (isCulprit) return engineLost("Transaction ended: the executor");
+function executorLost({ isCulprit, isTimeout }: ExecutorLost): NodeError {
+  if (isCulprit) return engineLost("Transaction ended: the executor", isTimeout);
   const message = "Transaction ended: the executor was lost; nothing was logged; retry the transaction";
   return new NodeError("transaction_conflict", message);
 }

@@ -103,8 +103,11 @@ export function noExecutor(): NodeError {
 }
 
 /** @param what the start of the message, such as `Write stopped: the executor` */
-export function engineLost(what: string): NodeError {
-  return new NodeError("engine_failed", `${what} was lost; nothing was logged`);
+export function engineLost(what: string, isTimeout = false): NodeError {
+  const reason = isTimeout
+    ? "was replaced because the statement exceeded its time limit; nothing was logged; make it faster or raise the timeout"
+    : "was lost; nothing was logged";
+  return new NodeError("engine_failed", `${what} ${reason}`);
 }
 
 /**

@@ -188,7 +188,7 @@ export class WritePath {
     const claiming = mayCreate ? this.#claimFor(request, deadlineMs) : undefined;
     if (claiming !== undefined) await claiming;
     this.#log.requireLeadership();
-    const runsAlone = quarantine.admit(request);
+    const runsAlone = quarantine.admit(request, deadlineMs - clock.nowMs());
     // Do not await between finding the database and queuing the write, or the database could be dropped in
     // between.
     const database = this.catalog.forWrite(request.database, mayCreate) ??
@@ -244,7 +244,7 @@ export class WritePath {
   async #rehearse(request: WriteRequest, deadlineMs: Milliseconds): Promise<NodeError | undefined> {
     const { clock, quarantine } = this.#deps;
     this.#log.requireLeadership();
-    const runsAlone = quarantine.admit(request);
+    const runsAlone = quarantine.admit(request, deadlineMs - clock.nowMs());
     const empty = await this.catalog.beginEmpty(request.database, deadlineMs);
     try {
       const queuedMs = clock.nowMs();

@@ -179,7 +179,7 @@ const RULES: readonly Alert[] = [
     when: "max by (job, fleet_cluster) (walraft_refused_statements) > 0",
     lasts: "0s",
     severity: "warning",
-    summary: "A statement crashed SQL executors and is quarantined",
+    summary: "A statement crashed or hung SQL executors and is quarantined",
     whatToDo: "Run walraft status to see the statement. Fix it, or the application that sends it.",
   },
   {

@@ -75,7 +75,7 @@ export interface MemberInfo {
   readonly trouble: "other_secret" | "other_log" | "too_old" | undefined;
 }
 
-/** A statement that is quarantined on all nodes because it crashed executors. */
+/** A statement that is quarantined on all nodes because it crashed or hung executors. */
 export interface RefusedStatement {
   readonly database: string;
   /** The first part of the statement's text, with values replaced by `?`. */
@@ -83,6 +83,8 @@ export interface RefusedStatement {
   readonly endedExecutors: number;
   /** Milliseconds until the statement may run again. */
   readonly againInMs: number;
+  /** Set if the statement never crashed, but exceeded this timeout. A call with a longer one may run it. */
+  readonly timeoutMs?: number;
 }
 
 export interface ClusterInfo {
@@ -246,6 +248,7 @@ function toRejectedStatement(value: unknown): RefusedStatement {
     database: asString(json.database),
     sql: asString(json.sql),
     endedExecutors: asNumber(json.ended_executors),
+    ...typeof json.timeout_ms === "number" && { timeoutMs: json.timeout_ms },
     againInMs: asNumber(json.again_in_ms),
   };
 }

@@ -3,7 +3,7 @@
  * `Client.health()`.
  */
 import { messageOf } from "../../../core/base/thrown.ts";
-import type { ClusterInfo, MemberInfo } from "./cluster_types.ts";
+import type { ClusterInfo, MemberInfo, RefusedStatement } from "./cluster_types.ts";
 
 export interface Trouble {
   /** The affected node, or undefined if the problem affects the whole cluster. */
@@ -108,14 +108,21 @@ export function findTrouble(cluster: ClusterInfo, responses: MemberResponses, ur
     ]
       .map((text) => ({ memberId: member.id, text: `${describeMember(member)} ${text}` }));
   });
-  const rejected = (cluster.refusedStatements ?? []).map(({ database, sql, endedExecutors, againInMs }) => ({
+  const rejected = (cluster.refusedStatements ?? []).map((statement) => ({
     memberId: undefined,
-    text:
-      `database ${database} has quarantined a statement for ${
-        Math.ceil(againInMs / 60_000)
-      } min because it crashed ` + `${endedExecutors} executors; change the statement or its values: ${sql}`,
+    text: describeQuarantined(statement),
   }));
   return [...ofMembers, ...rejected, ...archiveTrouble(cluster, responses)];
+}
+
+function describeQuarantined(
+  { database, sql, endedExecutors, againInMs, timeoutMs }: RefusedStatement,
+): string {
+  const reason = timeoutMs === undefined
+    ? `it crashed ${endedExecutors} executors; change the statement or its values`
+    : `it timed out ${endedExecutors} times; make it faster, or raise its timeout well above ${timeoutMs} ms`;
+  const minutes = Math.ceil(againInMs / 60_000);
+  return `database ${database} has quarantined a statement for ${minutes} min because ${reason}: ${sql}`;
 }
 
 function describeMember({ id, name, httpAddress }: MemberInfo): string {

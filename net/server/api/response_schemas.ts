@@ -368,7 +368,7 @@ export const Cluster = z.strictObject({
    */
   retain_ms: z.number().optional(),
   /**
-   * Statements that are quarantined on all nodes because they crashed executors. `sql` is the start of the
+   * Statements that are quarantined on all nodes because they crashed or hung executors. `sql` is the start of the
    * statement, with values replaced by `?`.
    */
   refused_statements: z.array(z.strictObject({
@@ -377,6 +377,8 @@ export const Cluster = z.strictObject({
     ended_executors: Count,
     /** The time until the statement may run again. */
     again_in_ms: z.number(),
+    /** Set if the statement never crashed, but exceeded this timeout. A request with a longer one may run it. */
+    timeout_ms: z.number().optional(),
   })).optional(),
   /** The databases that `walraft mount` has mounted. Omitted if there are none, or if the leader does not respond. */
   mounts: z.array(z.strictObject({

@@ -181,6 +181,7 @@ function toClusterBody(status: ClusterStatus, certificateLeftMs: Milliseconds): 
       sql: rejected.sql,
       ended_executors: rejected.endedExecutors,
       again_in_ms: Math.round(rejected.againInMs),
+      timeout_ms: rejected.timeoutMs,
     })),
     mounts: status.mounts?.map((
       { database, holder, position, setAside, unprotected, standbys, isAtQuota },

@@ -82,7 +82,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/common/": "net/server/ contracts/ formats/",
   "net/common/dqlite/": "dqlite/",
   "net/common/object_stores/": "archive/",
-  "net/common/tcp/": "net/peer/ cluster/member_tls cluster/tls clients/tls",
+  "net/common/tcp/": "net/peer/ cluster/arrival cluster/member_tls cluster/tls clients/tls",
   "net/console/": "clients/console cluster/browser_calls",
   "net/embedded/": "embedded/",
   "net/mount/": "mount/ cluster/mount_",
@@ -98,7 +98,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
     cluster/mysql_upgrade`,
   "net/server/": "cluster/limits cluster/older_clients",
   "net/server/access/": "clients/teams cluster/access cluster/rotation cluster/tenants cluster/upgrade_teams",
-  "net/server/http/": "net/client/ build/call_socket cluster/client_ cluster/monitoring cluster/write_read",
+  "net/server/http/":
+    "net/client/ build/call_socket cluster/arrival cluster/client_ cluster/monitoring cluster/write_read",
   "net/server/processes/": "cluster/serving_",
   "net/server/relay/": "clients/fleet cluster/fleet_growth cluster/fleet_listings cluster/relay releases/",
   "net/server/sessions/": "net/protocols/ dqlite/ isolation/ mysql/ scripts/ cluster/temporary",

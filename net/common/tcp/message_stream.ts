@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers";
+import { assert } from "../../../core/base/assert.ts";
 import { type ByteBudget, requestRejection } from "../../../core/base/resources/buffer_limits.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
@@ -61,6 +62,10 @@ export class MessageStream<T> {
   /** The bytes that this connection has charged to the budget. */
   #held = 0;
   #isClosed = false;
+  /** Set once `linger` discards the input. */
+  #isDiscarding = false;
+  /** The read that is in flight. */
+  #pendingRead: Promise<number | null> | undefined;
   /** Whether the client may stay idle between messages indefinitely. */
   mayPause = true;
   #rejection: MessageError | undefined;
@@ -99,18 +104,21 @@ export class MessageStream<T> {
    * framed as a message.
    */
   async received<Found>(take: () => Found | undefined): Promise<Found | undefined> {
+    assert(this.#pendingRead === undefined, "A read overlaps another one");
     try {
       for (;;) {
         const found = take();
         const waits = found === undefined && this.#reader.isMidMessage || !this.mayPause;
         this.#reading.set(waits ? this.#limits.readMsMax : Infinity);
         if (found !== undefined) return found;
-        if (!this.#take(await this.#stream.read(this.#chunk))) return undefined;
+        if (!this.#take(await (this.#pendingRead = this.#stream.read(this.#chunk)))) return undefined;
       }
     } catch (error) {
       // Treat a socket error as the end of the stream.
       if (error instanceof MessageError) this.#rejection = error;
       return undefined;
+    } finally {
+      this.#pendingRead = undefined;
     }
   }
 
@@ -175,8 +183,11 @@ export class MessageStream<T> {
    */
   async linger(): Promise<void> {
     this.#reading.set(LINGER_MS_MAX);
+    this.#isDiscarding = true;
     try {
       await this.#stream.closeWrite();
+      // A request may have started to read the next message, in order to detect a disconnect.
+      await this.#pendingRead;
       while (await this.#stream.read(this.#chunk) !== null);
     } catch {
       // The client disconnected or the deadline passed.
@@ -200,7 +211,7 @@ export class MessageStream<T> {
 
   /** @returns false at the end of the stream */
   #take(count: number | null): boolean {
-    if (this.#isClosed) return false;
+    if (this.#isClosed || this.#isDiscarding) return false;
     if (count === null) {
       this.#reader.end?.();
       return false;

@@ -1,4 +1,4 @@
-import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "./message_stream.ts";
@@ -53,4 +53,20 @@ Deno.test("MessageStream rejects only messages larger than the connection buffer
   match(String(stream.refusal), /too many large requests/);
   stream.close();
   equal(budget.bytes, 100_000);
+});
+
+Deno.test("MessageStream has one read in flight, also while it discards the rest of the input", async () => {
+  const reads: ((count: number | null) => void)[] = [];
+  const socket = { ...client, read: () => new Promise<number | null>((done) => reads.push(done)) };
+  const stream = new MessageStream(socket, STREAM_LIMITS, { bytes: 0, bytesMax: 100 }, new Lengths(10));
+  const next = stream.next();
+  await rejects(stream.next(), /overlaps/);
+  const closed = stream.linger();
+  for (const count of [1, 1, null]) {
+    await new Promise((resolve) => setTimeout(resolve, 0));
+    equal(reads.length, 1);
+    reads.shift()!(count);
+  }
+  equal(await next, undefined);
+  await closed;
 });

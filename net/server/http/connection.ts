@@ -74,6 +74,8 @@ const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;
 const KEPT_HEAD_BYTES_MAX = 2 * 1024;
 
 const NO_BODY = new Uint8Array(0);
+const CR = 0x0d;
+const LF = 0x0a;
 
 /** Serves the requests of one connection in order, one at a time. */
 export class HttpConnection implements ServedConnection {
@@ -145,6 +147,7 @@ export class HttpConnection implements ServedConnection {
     }
     let head: RequestHead | undefined;
     try {
+      if (io.end - io.start === 1 && io.bytes[io.start] === CR) await this.#fillHead();
       head = this.#takeHead() ?? await this.#readHead();
     } catch (error) {
       return await this.#reject(error);
@@ -201,12 +204,16 @@ export class HttpConnection implements ServedConnection {
     return false;
   }
 
+  /** Waits for the second byte of a head, which decides whether an empty line precedes the request. */
+  #fillHead(): Promise<void> {
+    this.io.enter("head", this.#deps.limits.headMsMax);
+    return this.io.fill();
+  }
+
   /** Consumes the next head if all of it has arrived. */
   #takeHead(): RequestHead | undefined {
     const { io } = this;
-    if (io.end - io.start >= 2 && io.bytes[io.start] === 0x0d && io.bytes[io.start + 1] === 0x0a) {
-      io.start += 2;
-    }
+    if (io.end - io.start >= 2 && io.bytes[io.start] === CR && io.bytes[io.start + 1] === LF) io.start += 2;
     const last = this.#lastHead;
     if (last === undefined || !repeatsHead(last, io.bytes, io.start, io.end)) {
       return this.#parseHead(findHeadEnd(io.bytes, io.start, io.end).end);

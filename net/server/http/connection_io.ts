@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { type ByteStream, closeSocket } from "../../common/tcp/byte_stream.ts";
 import { Deadline } from "../../common/tcp/deadline.ts";
@@ -27,6 +28,8 @@ export class ConnectionIo {
   #reading: Promise<void> | undefined;
   #interrupt: ((reason: Error) => void) | undefined;
   #isClosed = false;
+  /** Set once `linger` discards the input. A request that kept reading would receive its body with gaps. */
+  #isDiscarding = false;
   #phase: Phase = "idle";
   readonly #deadline = new Deadline();
 
@@ -58,6 +61,11 @@ export class ConnectionIo {
     return this.#isClosed;
   }
 
+  /** Whether a read is in flight. Its bytes come before those of any other read, so wait for them with `fill`. */
+  get isReading(): boolean {
+    return this.#reading !== undefined;
+  }
+
   /** @param limitMs the maximum duration of the phase, or Infinity if the timeout is enforced elsewhere */
   enter(phase: Phase, limitMs: Milliseconds): void {
     this.#phase = phase;
@@ -80,7 +88,7 @@ export class ConnectionIo {
    * invalidates earlier views. Rejects with ReadExpired on timeout.
    */
   fill(): Promise<void> {
-    if (this.hasEnded) return DONE;
+    if (this.hasEnded || this.#isDiscarding) return DONE;
     if (this.#reading === undefined) {
       this.#makeSpace();
       this.#reading = this.#readIntoBuffer();
@@ -92,7 +100,7 @@ export class ConnectionIo {
 
   /** Starts a read in order to detect a client disconnect. Existing views of the buffer stay valid. */
   readAhead(): void {
-    if (this.hasEnded || this.#reading !== undefined) return;
+    if (this.hasEnded || this.#isDiscarding || this.#reading !== undefined) return;
     if (this.end === this.#bytes.length) {
       // The current request may still use the consumed bytes, so they cannot be overwritten.
       this.#bytes = this.#bytes.slice();
@@ -102,17 +110,13 @@ export class ConnectionIo {
   }
 
   /**
-   * Reads directly into `into`, bypassing the connection's buffer. That buffer must be empty. Returns 0 at
-   * end of input. Rejects with ReadExpired on timeout.
+   * Reads directly into `into`, bypassing the connection's buffer. That buffer must be empty, and no read may
+   * be in flight. Returns 0 at end of input. Rejects with ReadExpired on timeout.
    */
   async readDirect(into: Uint8Array): Promise<number> {
-    if (this.hasEnded) return 0;
-    let count = 0;
-    this.#reading = this.#readOnce(into).then((bytes) => {
-      count = bytes;
-    });
-    await this.#interruptible(this.#reading);
-    return count;
+    if (this.hasEnded || this.#isDiscarding) return 0;
+    assert(this.start === this.end, "A direct read would overtake buffered input");
+    return await this.#interruptible(this.#readOnce(into));
   }
 
   /**
@@ -135,6 +139,7 @@ export class ConnectionIo {
    */
   async linger(limitMs: Milliseconds, bytesMax: number): Promise<void> {
     this.enter("lingering", limitMs);
+    this.#isDiscarding = true;
     try {
       await this.#stream.closeWrite();
       await this.#reading;
@@ -156,21 +161,27 @@ export class ConnectionIo {
     this.#end();
   }
 
-  #interruptible(work: Promise<void>): Promise<void> {
-    return new Promise<void>((resolve, reject) => {
+  #interruptible<T>(work: Promise<T>): Promise<T> {
+    return new Promise<T>((resolve, reject) => {
       this.#interrupt = (reason) => {
         this.#interrupt = undefined;
         reject(reason);
       };
-      work.then(() => {
+      work.then((result) => {
         this.#interrupt = undefined;
-        resolve();
+        resolve(result);
       }, reject);
     });
   }
 
   #readIntoBuffer(): Promise<void> {
-    return this.#stream.read(this.#bytes.subarray(this.end)).then(this.#filled, this.#broken);
+    return this.#read(this.#bytes.subarray(this.end)).then(this.#filled, this.#broken);
+  }
+
+  /** Two overlapping reads could receive the client's bytes in either order. */
+  #read(into: Uint8Array): Promise<number | null> {
+    assert(this.#reading === undefined, "A read overlaps another one");
+    return this.#stream.read(into);
   }
 
   /**
@@ -186,7 +197,9 @@ export class ConnectionIo {
   };
 
   #readOnce(into: Uint8Array): Promise<number> {
-    return this.#stream.read(into).then((count) => this.#arrived(count), () => this.#arrived(null));
+    const count = this.#read(into).then((count) => this.#arrived(count), () => this.#arrived(null));
+    this.#reading = count.then(() => {});
+    return count;
   }
 
   #arrived(count: number | null): number {

@@ -19,3 +19,17 @@ Deno.test("requests with equal or nearly equal heads keep their own headers and 
     await fixture.close();
   }
 });
+
+Deno.test("an empty line before a request may arrive in two pieces", async () => {
+  const fixture = serverFixture(() => ({ status: 200, headers: [], body: [] }));
+  try {
+    const client = await fixture.connect();
+    const request = "GET / HTTP/1.1\r\nhost: h\r\n\r\n";
+    for (const piece of [`${request}\r`, `\n${request}`]) {
+      await client.send(piece);
+      equal((await client.response()).status, 200);
+    }
+  } finally {
+    await fixture.close();
+  }
+});

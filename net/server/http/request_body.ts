@@ -95,8 +95,14 @@ export class LengthBody extends ConnectionBody {
   }
 
   async #readChunk(): Promise<Uint8Array> {
-    const scratch = this.#scratch ??= new Uint8Array(Math.min(CHUNK_BYTES, this.#remaining));
     this.startWaiting();
+    // The previous request of a pipeline may have started to read ahead.
+    if (this.io.isReading) {
+      await this.io.fill();
+      if (this.io.start === this.io.end) throw endedEarly();
+      return this.#takeBuffered();
+    }
+    const scratch = this.#scratch ??= new Uint8Array(Math.min(CHUNK_BYTES, this.#remaining));
     const count = await this.io.readDirect(scratch.subarray(0, Math.min(scratch.length, this.#remaining)));
     if (count === 0) throw endedEarly();
     return scratch.slice(0, count);

@@ -91,7 +91,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/peer/": "contracts/ cluster/member_tls cluster/secrets cluster/upgrade_simultaneous",
   "net/protocols/dqlite/": "dqlite/",
   "net/protocols/grpsqlite/": "grpsqlite/",
-  "net/protocols/hrana/": "net/client/transactions/ clients/embedded_replica clients/libsql clients/python",
+  "net/protocols/hrana/": `net/client/transactions/ clients/embedded_replica clients/libsql clients/python
+    cluster/upgrade_libsql`,
   "net/protocols/line/": "cluster/line",
   "net/protocols/mount/": "mount/ cluster/mount_",
   "net/protocols/mysql/": `net/protocols/mysql/ mysql/ clients/migrations clients/mysql clients/wordpress

@@ -8,6 +8,9 @@ import type { HranaMessage, HranaService } from "./service.ts";
 import { joinJson, type Json, type Stream } from "./stream.ts";
 
 const LINE_END = 10;
+/** In every release, this text surrounds the response to a pipeline's only request. */
+const RESULT_START = '"results":[{"type":"ok","response":';
+const RESULT_END = "}]}";
 
 /**
  * A WebSocket client's stream that runs on the leader instead of this node. This node forwards each request
@@ -40,10 +43,12 @@ export class ForwardedStream
   async respond(request: StreamRequest, signal: CancelSignal): Promise<Json> {
     const pipeline = { baton: this.#baton, requests: [request] };
     const response = await this.#ask({ ...this.#client, kind: "pipeline", request: pipeline }, signal);
-    const { results: [result], canceled } = JSON.parse(new TextDecoder().decode(response));
+    const text = new TextDecoder().decode(response);
+    const { results: [result], canceled } = JSON.parse(text);
     this.wasCanceled = canceled === true;
     if (result.type === "error") throw new HranaFailure(result.error);
-    return [JSON.stringify(result.response)];
+    // Encoding the parsed result again would turn a negative zero into 0, and infinity into null.
+    return [text.slice(text.indexOf(RESULT_START) + RESULT_START.length, -RESULT_END.length)];
   }
 
   async cursor(batch: Batch, signal: CancelSignal): Promise<Json> {

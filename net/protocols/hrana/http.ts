@@ -16,6 +16,7 @@ import {
 import { mediaType } from "../../server/http/response_encoding.ts";
 import { type BodySpace, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
 import { decodeSegment } from "../../server/http/router.ts";
+import { driverOf } from "./drivers.ts";
 import { type HranaError, toHranaError } from "./errors.ts";
 import { followsMoves, routeHeaders } from "./fleet_streams.ts";
 import {
@@ -24,11 +25,13 @@ import {
   ExecuteRequest,
   PipelineRequest,
   StatementsRequest,
+  type StreamRequest,
 } from "./messages.ts";
 import { writeCursorResponse, writePipelineResponse } from "./protobuf_responses.ts";
 import { readCursor, readPipeline } from "./protobuf_requests.ts";
 import { readStep } from "./steps.ts";
 import { joinJson, type Json } from "./stream.ts";
+import { withoutPadding } from "./unpadded_blobs.ts";
 import { rejectEndUser } from "../../server/access/end_users.ts";
 import type { Principal } from "../../common/principal.ts";
 import { ReceivedMessages } from "../../server/http/received_messages.ts";
@@ -107,7 +110,7 @@ export class HranaHttp implements HttpExtension {
               received.admit();
               onKnown();
               return this.#service.relayed(principal, token);
-            }),
+            }, driverOf(request)),
           PROTOCOLS,
         );
       },
@@ -122,7 +125,7 @@ export class HranaHttp implements HttpExtension {
   ): MaybePromise<HttpResponse> | undefined {
     const { headers, body, signal } = request;
     const isPlain = headers.get("content-type") === "application/json" && !headers.has("content-encoding") &&
-      !headers.has("x-libsql-client-version") && principal.isEndUser !== true;
+      driverOf(request) === undefined && principal.isEndUser !== true;
     if (!isPlain || segment === undefined || !(body instanceof Uint8Array)) return undefined;
     const step = readStep(body);
     const response = step && this.#service.runStep(step, segment, principal, signal);
@@ -144,12 +147,15 @@ export class HranaHttp implements HttpExtension {
         ? await readValue(request, LIMITS.requestBodyBytesMax, space, VALUES)
         : await readProtobuf(request, space, decode);
       const client = followsMoves(request) ? principal : this.#service.relayed(principal, request);
-      const response = await this.#service.handle(
-        { database, principal: client, ...toMessage(endpoint, body) },
+      const driver = driverOf(request);
+      const message = toMessage(endpoint, body);
+      const json = await this.#service.handle(
+        { database, principal: client, ...driver?.readsAllRows ? withAllRows(message) : message },
         request.signal,
         request,
       );
-      if (decode !== undefined) return await protobufResponse(endpoint, joinJson(response));
+      if (decode !== undefined) return await protobufResponse(endpoint, joinJson(json));
+      const response = driver?.omitsPadding ? [withoutPadding(joinJson(json))] : json;
       return endpoint === "v3/cursor"
         ? { status: 200, headers: [TEXT_HEADER], body: utf8(response).map(withoutLineSeparators) }
         : jsonResponse(response);
@@ -210,6 +216,17 @@ function toMessage(endpoint: string, body: unknown): Request {
   if (endpoint === "v1/batch") return { kind: "batch", request: validate(BatchRequest, body) };
   if (endpoint.endsWith("/cursor")) return { kind: "cursor", request: validate(CursorRequest, body) };
   return { kind: "pipeline", request: validate(PipelineRequest, body) };
+}
+
+/** Asks for the rows of every step of a pipeline's batches. */
+function withAllRows(message: Request): Request {
+  if (message.kind !== "pipeline") return message;
+  const requests = message.request.requests.map((request): StreamRequest => {
+    if (request.type !== "batch") return request;
+    const steps = request.batch.steps.map((step) => ({ ...step, stmt: { ...step.stmt, want_rows: true } }));
+    return { ...request, batch: { steps } };
+  });
+  return { ...message, request: { ...message.request, requests } };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { plannedStatementsOf } from "../../server/sessions/statement_plan.ts";
@@ -96,4 +97,12 @@ export function sqlOf(request: StreamRequest): readonly TextOrId[] {
     default:
       return [];
   }
+}
+
+/** Whether the statement is an INSERT or a REPLACE, also after a WITH clause. */
+export function isInsert({ keyword, text }: StatementText): boolean {
+  if (keyword !== "WITH") return keyword === "INSERT" || keyword === "REPLACE";
+  const isVerb = /^(?:INTO|UPDATE|DELETE|SELECT|VALUES)$/i;
+  return tokensOf(text).find((token) => token.depth === 0 && isVerb.test(token.text))?.text.toUpperCase() ===
+    "INTO";
 }

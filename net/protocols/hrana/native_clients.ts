@@ -29,9 +29,6 @@ interface ConnectionState {
   isClosed?: boolean;
 }
 
-const NATIVE_VERSION = /^libsql-remote-\d/;
-const PYTHON_VERSION = /^libsql-remote-libsql-python-/;
-const GO_VERSION = /^libsql-remote-go-/;
 const PROXY_HEADERS = ["via", "forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"];
 /** Matches the field that reports a new setting. It is in the first two parts of a response. */
 const REPORTED = /^\{"baton":[^,]*,"base_url":null,"foreign_keys":"(on|off)"/;
@@ -124,14 +121,6 @@ export class NativeClients {
     this.#switchIds.delete(state);
     state.foreignKeys = undefined;
   }
-}
-
-/** Returns undefined for any other client. */
-export function nativeClientOf({ headers }: Pick<HttpRequest, "headers">): NativeClient | undefined {
-  const version = headers.get("x-libsql-client-version") ?? "";
-  if (PYTHON_VERSION.test(version)) return { driver: "python" };
-  if (GO_VERSION.test(version)) return { driver: "go" };
-  return NATIVE_VERSION.test(version) ? {} : undefined;
 }
 
 function notRecorded(cause: NodeError): NodeError {

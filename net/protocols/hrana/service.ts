@@ -15,7 +15,8 @@ import { closedBy, ForwardedRequests, reachedByOf } from "./abandoned_requests.t
 import { batonOf, emptyTransactionOf, readBaton } from "./baton.ts";
 import type { Batch, PipelineRequest, Stmt, StreamRequest } from "./messages.ts";
 import { mayCommit, onlyReads } from "./may_commit.ts";
-import { type NativeClient, nativeClientOf, NativeClients } from "./native_clients.ts";
+import { type NativeClient, NativeClients } from "./native_clients.ts";
+import { driverOf } from "./drivers.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
 import { HranaFailure } from "./errors.ts";
 import { FleetStreams } from "./fleet_streams.ts";
@@ -145,7 +146,7 @@ export class HranaService {
     if (this.#fleet !== undefined && http !== undefined && message.fleet === undefined) {
       return await this.#fleet.serve(message, (own) => this.handle(own, signal, http));
     }
-    const kind = http && nativeClientOf(http);
+    const kind = http && driverOf(http)?.native;
     // Go's setting is recorded only to guard writes, and a reader must not depend on that record.
     const isGoReader = kind?.driver === "go" && !may(message.principal ?? ADMIN, "write", message.database);
     if (http !== undefined && kind !== undefined && !isGoReader) {
@@ -266,7 +267,7 @@ export class HranaService {
   }
 
   async #forward(to: NodeId | "leader", message: HranaMessage, signal: CancelSignal): Promise<Json> {
-    const text = JSON.stringify(message);
+    const text = exactJson(message);
     const passed = { protocol: HRANA, body: UTF8.encode(text) };
     const response = await this.#node.forward(to, passed, forwardingMs(message, text));
     if (signal.aborted) await this.#closeForwarded(message, response);
@@ -481,6 +482,14 @@ export class HranaService {
 /** Fails the whole request if it met a move and has had no effect, so that another cluster can serve it. */
 function requireNoRedirection(message: HranaMessage, { redirection }: Stream): void {
   if (message.fleet !== undefined && redirection !== undefined) throw redirection;
+}
+
+/** `JSON.stringify` writes a negative zero as 0. A replacer is slow, so only a message with a zero gets one. */
+function exactJson(message: HranaMessage): string {
+  const text = JSON.stringify(message);
+  if (!text.includes('"value":0}')) return text;
+  const { rawJSON } = JSON as JSON & { rawJSON(text: string): object };
+  return JSON.stringify(message, (_, value) => Object.is(value, -0) ? rawJSON("-0.0") : value);
 }
 
 function switchOwnerOf(

@@ -16,7 +16,7 @@ import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { followsCanceled, type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
 import { GuardedSession } from "./guarded_session.ts";
-import { endsTransaction, isQuery, mayOutlastStream, sqlOf, type TextOrId } from "./may_commit.ts";
+import { endsTransaction, isInsert, isQuery, mayOutlastStream, sqlOf, type TextOrId } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
 import { encodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
@@ -437,7 +437,9 @@ export class Stream {
         const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
         if (rejection !== undefined) throw rejection;
         this.responseBytes = bytes;
-        return fields;
+        return fields.outcome?.lastInsertRowid === 0 && isInsert(statement)
+          ? { ...fields, isInsert: true }
+          : fields;
       },
     );
   }
@@ -579,9 +581,10 @@ function resultOf(fields: EncodedFields, wantsRows: boolean): Json {
   return ["{", rows, `,${outcomeOf(fields)}}`];
 }
 
-function outcomeOf({ outcome }: EncodedFields): string {
+/** A driver that receives null keeps the previous rowid, so an insert also reports a rowid of 0. */
+function outcomeOf({ outcome, isInsert }: EncodedFields & { readonly isInsert?: true }): string {
   const { changes = 0, lastInsertRowid = 0 } = outcome ?? {};
-  const rowid = lastInsertRowid === 0 ? "null" : `"${lastInsertRowid}"`;
+  const rowid = lastInsertRowid === 0 && !isInsert ? "null" : `"${lastInsertRowid}"`;
   return `"affected_row_count":${changes},"last_insert_rowid":${rowid}`;
 }
 

@@ -3,6 +3,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { decodeJsonBody } from "../../server/api/json_body.ts";
 import { validate } from "../../server/api/validate.ts";
+import type { Driver } from "./drivers.ts";
 import { followsCanceled, toHranaError } from "./errors.ts";
 import { Batch, SQL_OR_ID, Stmt, StoreSql, type StreamRequest } from "./messages.ts";
 import type { HranaService, SocketStream } from "./service.ts";
@@ -10,6 +11,7 @@ import type { AdmitClient } from "../../server/http/http_message.ts";
 import type { Principal } from "../../common/principal.ts";
 import { joinJson, type Json } from "./stream.ts";
 import { StoredSql } from "./stored_sql.ts";
+import { withoutPadding } from "./unpadded_blobs.ts";
 import type { ReceivedMessages } from "../../server/http/received_messages.ts";
 import { writeSocketResponse, writeSocketResult } from "./protobuf_responses.ts";
 import { readSocketMessage } from "./protobuf_requests.ts";
@@ -82,6 +84,7 @@ class OpenCursor {
 export class HranaConnection {
   readonly #socket: WebSocket;
   readonly #isProtobuf: boolean;
+  readonly #omitsPadding: boolean;
   readonly #received: ReceivedMessages;
   readonly #service: HranaService;
   readonly #database: string;
@@ -103,8 +106,10 @@ export class HranaConnection {
     service: HranaService,
     database: string,
     admit: AdmitClient,
+    driver?: Driver,
   ) {
     this.#socket = socket;
+    this.#omitsPadding = driver?.omitsPadding === true;
     this.#isProtobuf = socket.protocol === PROTOBUF_PROTOCOL;
     this.#received = received;
     this.#service = service;
@@ -173,7 +178,7 @@ export class HranaConnection {
         JSON.stringify({ type: "response_error", request_id: requestId, error: toHranaError(error) }),
       ],
     );
-    const bytes = joinJson(json);
+    const bytes = this.#omitsPadding ? withoutPadding(joinJson(json)) : joinJson(json);
     const message = this.#isProtobuf ? await writeSocketResponse(new TextDecoder().decode(bytes)) : bytes;
     const options = { binary: this.#isProtobuf };
     // A request counts as pending until the client has read its response.

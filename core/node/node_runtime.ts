@@ -1,6 +1,7 @@
 import { assertDefined } from "../base/assert.ts";
 import type { GroupId, Milliseconds, NodeId } from "../base/ids.ts";
 import type { Caller, Disk, TransportHandler } from "../base/ports.ts";
+import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { SqlPool } from "../executor/pool/pool.ts";
 import { ProcedureFailures } from "../executor/monitoring/procedure_failures.ts";
 import { SlowStatements } from "../executor/monitoring/slow_statements.ts";
@@ -155,6 +156,9 @@ export class NodeRuntime implements TransportHandler {
       statistics: this.statistics,
       quarantine,
       segments: (groupId) => groupOf(groupId).options.log.segments(),
+      hasSeveralDatabases: () =>
+        this.groups.values().flatMap(({ options }) => options.store.visible())
+          .filter(({ name }) => name !== SETTINGS_DATABASE).drop(1).some(() => true),
       sizeQuota: (database) => groupOf(database.groupId).quotas.of(database.name).sizeBytes,
       executorPercent: (database) => groupOf(database.groupId).quotas.of(database.name).executorPercent,
       findCode: (groupId, hash) => groupOf(groupId).systemTables.code.read(hash),

@@ -45,7 +45,7 @@ export function inlineWork(engineFor: EngineFor): NonNullable<OpenNodeOptions["i
   };
 }
 /** The length of a clock step, which is shorter than any interval that a node uses. */
-const STEP_MS = 5;
+export const STEP_MS = 5;
 /** A wait fails after this many steps, which is ten simulated minutes. */
 const STEPS_MAX = 120_000;
 /** A dynamic import is real I/O that cannot be watched, so the later steps pause to let it finish. */
@@ -143,6 +143,7 @@ export type NodeTuning = Partial<
     | "archive"
     | "fleet"
     | "memory"
+    | "readerCount"
   > & {
     /** Whether the disks are case-insensitive. */
     foldsCase: boolean;
@@ -168,6 +169,8 @@ export class NodeCluster {
   isDeadly: (statement: Statement) => boolean = () => false;
   /** Selects the statements that run until their executor is killed. */
   isEndless: (statement: Statement) => boolean = () => false;
+  /** Changes how executors behave, from each node's next start. */
+  wrapExecutors: (start: StartExecutor, clock: Clock) => StartExecutor = (start) => start;
   /** The nodes on which new executors fail to start. */
   readonly failingStarts = new Set<NodeId>();
   /** The number of transactions that moved from a main thread to an executor. */
@@ -257,6 +260,14 @@ export class NodeCluster {
     const { clock } = this.network;
     const raftAddress = this.wanted.get(id)?.raftAddress ?? addressOf(id);
     const { sessionBytesMax, limits } = this.#tuning;
+    const site: ExecutorSite = {
+      ...shell,
+      sessionBytesMax,
+      isDeadly: (statement) => this.isDeadly(statement),
+      isEndless: (statement) => this.isEndless(statement),
+      failsToStart: () => this.failingStarts.has(id),
+      onHandover: () => this.handoverCount++,
+    };
     return openNode({
       disk,
       clock,
@@ -285,18 +296,7 @@ export class NodeCluster {
         if (transport === undefined) throw new NodeError("no_leader", `Cannot reach ${to}`);
         return await transport.serve(0, method, body);
       },
-      startExecutor: startExecutor(
-        {
-          ...shell,
-          sessionBytesMax,
-          isDeadly: (statement) => this.isDeadly(statement),
-          isEndless: (statement) => this.isEndless(statement),
-          failsToStart: () => this.failingStarts.has(id),
-          onHandover: () => this.handoverCount++,
-        },
-        clock,
-        limits,
-      ),
+      startExecutor: this.wrapExecutors(startExecutor(site, clock, limits), clock),
       inlineWork: { ...INLINE_WORK, sessionBytesMax, ...this.#tuning.inline },
       readerCount: 2,
       endOfTurn: queueMicrotask,
@@ -429,7 +429,7 @@ function gateFor(
   if (kind !== "close") return readerGate.opened;
 }
 
-function statementsOf(message: MessageToExecutor): readonly Statement[] {
+export function statementsOf(message: MessageToExecutor): readonly Statement[] {
   if (message.kind === "read") {
     return message.jobs.flatMap((job): readonly Statement[] =>
       job.kind === "live" ? job.live.queries : [job]

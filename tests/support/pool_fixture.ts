@@ -19,6 +19,7 @@ import { SlowStatements } from "../../core/executor/monitoring/slow_statements.t
 import { Quarantine } from "../../core/executor/scheduling/quarantine.ts";
 import type { MemoryShares } from "../../core/base/resources/memory_budget.ts";
 import type { WriteJob } from "../../core/sql/writer/writer_session.ts";
+import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 export class ScriptedExecutor {
@@ -142,6 +143,8 @@ export class PoolFixture {
       events: { event: () => {} },
       slow: new SlowStatements({ clock: this.clock, events: { event: () => {} } }),
       quarantine: this.quarantine,
+      hasSeveralDatabases: () =>
+        this.store.list().filter(({ name }) => name !== SETTINGS_DATABASE).length > 1,
       sizeQuota: () => this.sizeQuota,
       executorPercent: () => this.executorPercent,
       start: ({ name, mayWrite, onMessage, onDied }) => {
@@ -272,7 +275,7 @@ export class PoolFixture {
     sql: string,
     { database, ...options }:
       & { signal?: AbortSignal; deadlineMs?: number; database?: string }
-      & Pick<PoolQuery, "parts" | "onPart"> = {},
+      & Pick<PoolQuery, "parts" | "onPart" | "share"> = {},
   ): Promise<string> {
     const query = { sql, parameters: [], format: "json", rowShape: "arrays", deadlineMs: 60_000 } as const;
     const fields = await this.pool.read(this.view(database), { ...query, ...options });

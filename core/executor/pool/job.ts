@@ -16,6 +16,7 @@ import type {
   WriteMessage,
   WriteResults,
 } from "../messages.ts";
+import type { Share } from "../scheduling/held_executors.ts";
 import type { Work } from "../scheduling/quarantine.ts";
 
 /** A query that may run inline on the main thread. */
@@ -56,6 +57,8 @@ interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller" | "p
   readonly timeoutMs?: Milliseconds;
   readonly signal?: CancelSignal | undefined;
   readonly tokenId?: string | undefined;
+  /** Without it, the query's expected cost decides. */
+  readonly share?: Share;
 }
 
 type Unsent<M> = Omit<
@@ -133,6 +136,9 @@ interface Spilling {
 export interface QueryJob extends Spilling {
   readonly kind: "query";
   readonly lane: ReadLane;
+  /** See `WaitingRead`. */
+  readonly flow: string;
+  readonly share: Share;
   /** The estimated CPU time of a long query. If it is undefined, a long query must run alone. */
   readonly expectedMs: Milliseconds | undefined;
   readonly job: Omit<ReadJobFields, "runMsMax"> & ReadTask & Pick<InlineQuery, "isRerun">;

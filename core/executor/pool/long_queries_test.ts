@@ -119,7 +119,7 @@ Deno.test("SqlPool groups long queries up to 10 ms, within one database and one 
   strictEqual(await nextMessage(2, many), 5);
   strictEqual(await nextMessage(20, many), 1);
   strictEqual(await nextMessage(2, many.slice(0, 6)), 2);
-  strictEqual(await nextMessage(2, many.with(3, "second")), 2, "the second database's turn ends the group");
+  strictEqual(await nextMessage(2, ["main", "main", ...many.fill("second")]), 2);
 });
 
 Deno.test("SqlPool retries grouped long queries one at a time after a crash (promise 7)", async () => {

@@ -326,6 +326,7 @@ export class SqlPool {
   tick(): void {
     const now = this.#options.clock.nowMs();
     this.#excuseStall(now);
+    this.#executors.hasSeveralDatabases = this.#options.hasSeveralDatabases?.() ?? false;
     this.#readers.rejectLate(now);
     this.#readers.holders.expire(now);
     this.#shares.rejectLate(now);

@@ -27,6 +27,8 @@ export interface PoolOptions {
   readonly statistics?: StatementStatistics;
   readonly quarantine: Quarantine;
   readonly segments: (groupId: GroupId) => Segments;
+  /** Whether the node has more than one user database. It is called on every tick. */
+  readonly hasSeveralDatabases?: () => boolean;
   /** Returns a database's executor quota, or undefined if it has none. */
   readonly executorPercent?: (database: Database) => number | undefined;
   /** Returns a database's size quota, which also limits its temporary files. */

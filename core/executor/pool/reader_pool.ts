@@ -1,19 +1,20 @@
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
-import type { GroupId, Milliseconds } from "../../base/ids.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock, EndOfTurn } from "../../base/ports.ts";
 import type { Database, View } from "../../pages/database.ts";
 import { type ActiveStatement, cancelledByOthers } from "../monitoring/active_statement.ts";
-import type { QueryCosts, ReadLane } from "../scheduling/costs.ts";
+import { type QueryCosts, type ReadLane, SLOW_MS_MIN } from "../scheduling/costs.ts";
 import type { Claim, Isolation } from "../scheduling/isolation.ts";
 import { isSpooled, type LossCause, type PoolQuery, type QueryJob, RERUNS_MAX, workOf } from "./job.ts";
 import type { ReadJob, ReadResults, ResultPart } from "../messages.ts";
 import { unpackResponses } from "../packed_results.ts";
 import type { SlowStatements } from "../monitoring/slow_statements.ts";
-import { statementSize } from "../../sql/statement_size.ts";
-import type { EncodedFields, Statement } from "../../sql/values.ts";
+import type { EncodedFields } from "../../sql/values.ts";
 import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
+import { type Fits, ReadQueue } from "./read_queue.ts";
+import { HeldExecutors } from "../scheduling/held_executors.ts";
 import { CopyHolders } from "../scheduling/copy_holders.ts";
 import type { StatementStatistics } from "../monitoring/statement_statistics.ts";
 
@@ -31,17 +32,22 @@ interface ReaderPoolDeps {
 /** Maximum number of queries per message. The executor hands back any queries that are stuck behind a slow one. */
 const READS_PER_MESSAGE_MAX: Readonly<Record<ReadLane, number>> = { short: 64, unknown: 16, long: 8 };
 /**
- * Maximum estimated time of the long queries in one message. Beyond this, the cost of a message is negligible
- * compared with the queries.
- */
-const LONG_MESSAGE_MS_MAX = 10;
-/**
  * How long new short queries wait for an executor that is already running short queries. After that, they are
  * sent to another executor.
  */
 const GATHER_MS = 1;
 /** How long a short query waits for the executor that has its session, if others have no space for one. */
 const HOME_MS = 10;
+
+/** The queries that one pass over the lanes may send. See `HeldExecutors.yields`. */
+type Pass = "all" | "first" | "yielding";
+const ONE_PASS: readonly Pass[] = ["all"];
+const SHARED_PASSES: readonly Pass[] = ["first", "yielding"];
+
+interface NextMessage {
+  readonly slot: ExecutorSlot;
+  readonly fits: Fits<QueryJob>;
+}
 
 /** Queues queries and sends them to executors in batches, grouped by expected duration. */
 export class ReaderPool {
@@ -54,6 +60,8 @@ export class ReaderPool {
   readonly #turns = new WeakMap<Database, number>();
   /** The executor that last received each database's short queries. */
   readonly #homes = new WeakMap<Database, ExecutorSlot>();
+  /** The CPU time of each database's latest query of unknown cost, which is the best guess for its next one. */
+  readonly #unknownMs = new WeakMap<Database, Milliseconds>();
   #turnCount = 0;
   #isDispatchDue = false;
   #isGathering = false;
@@ -84,7 +92,7 @@ export class ReaderPool {
   read(view: View, query: PoolQuery, isOnProbation: boolean): Promise<EncodedFields> {
     const { length } = this.#waiting;
     if (length >= LIMITS.readQueueLengthMax && !this.#displaceFor(view.database)) throw queueFull();
-    const { signal, deadlineMs, timeoutMs, tokenId, otherViews, onPart, ...rest } = query;
+    const { signal, deadlineMs, timeoutMs, tokenId, otherViews, onPart, share: given, ...rest } = query;
     if (signal?.aborted) throw cancelled();
     const jobId = this.#deps.newJobId();
     const job = { jobId, databaseId: view.database.id, viewIndex: view.index, ...rest };
@@ -104,11 +112,17 @@ export class ReaderPool {
         ? query.live.lane
         : this.#costs.laneOf(cacheKeyOf(query));
       const isEstimated = lane === "long" && !isAlone && query.kind !== "pages";
+      const expectedMs = isEstimated ? this.#costs.estimateMs(cacheKeyOf(query)) : undefined;
+      const isFast = lane === "short" || (expectedMs ?? Infinity) < SLOW_MS_MIN;
+      const share = query.kind === "pages" ? "none" : given ?? (isFast ? "fast" : "slow");
+      const variety = query.kind === "pages" ? "pages" : onPart === undefined ? share : `spooled ${share}`;
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
         lane: this.holders.laneOf(view.database, query.sql, lane),
-        expectedMs: isEstimated ? this.#costs.estimateMs(cacheKeyOf(query)) : undefined,
+        flow: `${view.database.groupId} ${view.database.id} ${variety}`,
+        share,
+        expectedMs,
         job,
         tokenId,
         queuedMs,
@@ -160,7 +174,8 @@ export class ReaderPool {
     if (stored !== undefined) slot.executor.pause?.(stored);
   }
 
-  #ended({ job, view, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
+  #ended({ job, view, lane, queuedMs, expectedMs }: QueryJob, slot: ExecutorSlot, cpuMs: Milliseconds): void {
+    if (lane === "unknown") this.#unknownMs.set(view.database, cpuMs);
     // A cold run overstates the cost, so it may lower the estimate but not raise it.
     const isCold = slot.isNew ||
       (slot.isCold && !slot.isWarmFor(cacheKeyOf(job)) && cpuMs < SLOW_CPU_MS_COLD);
@@ -293,42 +308,56 @@ export class ReaderPool {
   dispatch(): void {
     if (this.#stopped || this.#waiting.length === 0) return;
     const nowMs = this.#deps.clock.nowMs();
-    if (this.#deps.isolation?.isUncontended ?? true) this.#dispatchShort(nowMs);
-    else this.#dispatch("short", () => this.#slots.forShort(), nowMs);
-    this.#dispatch("unknown", () => this.#slots.forAny(), nowMs);
-    this.#dispatch("long", () => this.#slots.forLong("query"), nowMs);
+    // Under a memory budget, `Isolation` divides the executors instead.
+    const isShared = this.#slots.hasSeveralDatabases && this.#deps.isolation === undefined;
+    for (const pass of isShared ? SHARED_PASSES : ONE_PASS) {
+      for (const lane of this.#waiting.lanes) {
+        if (this.#waiting.lengthOf(lane) === 0) continue;
+        const isGathered = lane === "short" && (this.#deps.isolation?.isUncontended ?? true);
+        if (isGathered) this.#dispatchShort(pass, nowMs);
+        else this.#dispatch(lane, pass, nowMs);
+      }
+    }
     if (this.#waiting.length > 0) this.#slots.startAnother();
+  }
+
+  /** Selects the queries of a pass. The result is outdated once a message of longer queries has been sent. */
+  #inPass(pass: Pass, nowMs: Milliseconds): Fits<QueryJob> {
+    if (pass === "all") return () => true;
+    const held = new HeldExecutors(this.#slots, nowMs);
+    return (read) => held.yields(read) === (pass === "yielding") && held.allows(read);
   }
 
   /**
    * Sends all short queries to the same executor unless that executor falls behind. A message with many
    * queries costs little more than a message with one.
    */
-  #dispatchShort(nowMs: Milliseconds): void {
-    if (this.#waiting.lengthOf("short") === 0) return;
-    const free = this.#slots.forShort();
-    if (free.some(({ isFull }) => isFull)) return this.#dispatchHome(free, nowMs);
+  #dispatchShort(pass: Pass, nowMs: Milliseconds): void {
+    // Queries yield if an earlier one has overrun. They may be slow too, and a transaction cannot move away.
+    const free = this.#slots.forShort().filter((slot) => pass !== "yielding" || !slot.isInTransaction);
+    if (free.length === 0) return;
+    const fits = this.#inPass(pass, nowMs);
+    if (free.some(({ isFull }) => isFull)) return this.#dispatchHome(free, fits, nowMs);
     for (const slot of free) {
-      const waiting = this.#waiting.lengthOf("short");
-      if (waiting === 0) return;
+      if (!this.#waiting.heads("short").some(fits)) return;
       const last = this.#short;
       const isComing = last?.slot.isBusy && last.slot.beganMs === last.beganMs &&
         nowMs - last.beganMs < GATHER_MS;
-      if (isComing && waiting < READS_PER_MESSAGE_MAX.short) return this.#gather();
+      if (isComing && this.#waiting.lengthOf("short") < READS_PER_MESSAGE_MAX.short) return this.#gather();
       this.#short = { slot, beganMs: nowMs };
-      this.#send(slot, "short", nowMs);
+      this.#send(slot, "short", nowMs, fits);
     }
   }
 
   /** Divides the databases among the executors, so that scarce memory does not hold any session twice. */
-  #dispatchHome(free: readonly ExecutorSlot[], nowMs: Milliseconds): void {
+  #dispatchHome(free: readonly ExecutorSlot[], fits: Fits<QueryJob>, nowMs: Milliseconds): void {
     const isNear = (home: ExecutorSlot): boolean =>
       home.isBusy
         ? !home.isLost && home.lane === "short" && nowMs - home.beganMs < HOME_MS
         : free.includes(home);
     for (const slot of free) {
       const hasBacklog = this.#waiting.lengthOf("short") >= READS_PER_MESSAGE_MAX.short;
-      const count = hasBacklog ? Infinity : this.#waiting.promote("short", ({ view, queuedMs }) => {
+      const belongsHere = ({ view, queuedMs }: QueryJob): boolean => {
         const home = this.#homes.get(view.database) ?? slot;
         if (home === slot || !isNear(home) || nowMs - queuedMs >= HOME_MS) return true;
         // A database with concurrent queries is busy enough for several executors.
@@ -336,57 +365,53 @@ export class ReaderPool {
         if (nowMs - home.beganMs >= GATHER_MS) return true;
         this.#gather();
         return false;
-      });
-      this.#send(slot, "short", nowMs, count);
+      };
+      this.#send(slot, "short", nowMs, (read) => fits(read) && (hasBacklog || belongsHere(read)));
     }
   }
 
-  /**
-   * Sends a lane's waiting queries to the executors that `free` returns. `free` is called again after each
-   * message, because using one executor can make the others ineligible.
-   */
-  #dispatch(lane: ReadLane, free: () => ExecutorSlot[], nowMs: Milliseconds): void {
+  /** Sends a lane's waiting queries. Using one executor can make the others ineligible, so each message starts over. */
+  #dispatch(lane: ReadLane, pass: Pass, nowMs: Milliseconds): void {
     const { isolation } = this.#deps;
-    while (this.#waiting.lengthOf(lane) > 0) {
-      const [slot, count] = isolation === undefined
-        ? this.#next(lane, free())
-        : this.#nextTurn(lane, isolation, free());
-      if (slot === undefined) return;
-      this.#send(slot, lane, nowMs, count);
+    while (this.#waiting.lengthOf(lane) > 0 && this.#slots.idle.length > 0) {
+      const next = isolation === undefined
+        ? this.#next(lane, this.#inPass(pass, nowMs))
+        : this.#nextTurn(lane, isolation);
+      if (next === undefined) return;
+      this.#send(next.slot, lane, nowMs, next.fits);
     }
   }
 
-  /** Returns the executor for the oldest query. Others overtake a spooled query that would delay a transaction. */
-  #next(lane: ReadLane, free: readonly ExecutorSlot[]): [(ExecutorSlot | undefined)?, number?] {
-    const read = this.#waiting.oldest(lane, 1)[0]!;
-    const slots = this.holders.choose(read, free);
-    if (!isSpooled(read) || slots.length === 0) return [slots[0]];
-    const slot = slots.find(({ isInTransaction }) => !isInTransaction);
-    if (slot !== undefined) return [slot];
-    const count = this.#waiting.promote(lane, (other) => !isSpooled(other));
-    return count > 0 ? [slots[0], count] : [];
+  #freeFor({ lane, queuedMs }: QueryJob): ExecutorSlot[] {
+    if (lane === "short") return this.#slots.forShort();
+    return lane === "long" ? this.#slots.forLong("query", queuedMs) : this.#slots.forUnknown(queuedMs);
   }
 
-  /**
-   * Finds the least recently served database that may use an executor, and moves its queries to the front.
-   * @returns the executor and the number of those queries
-   */
-  #nextTurn(lane: ReadLane, isolation: Isolation, free: readonly ExecutorSlot[]): [ExecutorSlot?, number?] {
-    if (this.#slots.idle.length === 0) return [];
+  /** Chooses the next message. Other queries overtake a spooled query that would delay a transaction. */
+  #next(lane: ReadLane, fits: Fits<QueryJob>): NextMessage | undefined {
+    for (const read of this.#waiting.heads(lane).filter(fits)) {
+      const slots = this.holders.choose(read, this.#freeFor(read));
+      if (slots.length === 0) return undefined;
+      const slot = slots.find(({ isInTransaction }) => !isInTransaction || !isSpooled(read));
+      // Long queries share a message only within a flow, so that a wrong estimate delays no other database.
+      if (slot !== undefined) return { slot, fits: lane === "long" ? inFlowOf(read) : fits };
+    }
+    return undefined;
+  }
+
+  /** Chooses the next message for the least recently served database that may use an executor. */
+  #nextTurn(lane: ReadLane, isolation: Isolation): NextMessage | undefined {
     const turnOf = ({ view }: QueryJob): number => this.#turns.get(view.database) ?? 0;
-    let rejected: QueryJob | undefined;
-    for (const read of this.#waiting.oldest(lane, Infinity).sort((a, b) => turnOf(a) - turnOf(b))) {
-      if (rejected !== undefined && isAlike(read, rejected)) continue;
+    for (const read of [...this.#waiting.heads(lane)].sort((a, b) => turnOf(a) - turnOf(b))) {
+      const free = this.#freeFor(read);
       const [slot] = read.job.kind === "pages" && free.length > 0
         ? free
         : isolation.choose(claimOf(read), this.holders.choose(read, free));
-      if (slot !== undefined) {
-        this.#turns.set(read.view.database, ++this.#turnCount);
-        return [slot, this.#waiting.promote(lane, (other) => isAlike(read, other))];
-      }
-      rejected = read;
+      if (slot === undefined) continue;
+      this.#turns.set(read.view.database, ++this.#turnCount);
+      return { slot, fits: inFlowOf(read) };
     }
-    return [];
+    return undefined;
   }
 
   #gather(): void {
@@ -398,9 +423,13 @@ export class ReaderPool {
     });
   }
 
-  #send(slot: ExecutorSlot, lane: ReadLane, nowMs: Milliseconds, eligibleCount = Infinity): void {
-    const countMax = lane === "long" ? this.#longCount() : READS_PER_MESSAGE_MAX[lane];
-    const reads = this.#waiting.take(lane, Math.min(countMax, eligibleCount)).filter(isReadable);
+  #send(slot: ExecutorSlot, lane: ReadLane, nowMs: Milliseconds, fits: Fits<QueryJob>): void {
+    // Each executor gets only its part of the long queries.
+    const part = lane === "long"
+      ? Math.ceil(this.#waiting.lengthOf(lane) / this.#slots.all.length)
+      : Infinity;
+    const countMax = Math.min(part, READS_PER_MESSAGE_MAX[lane]);
+    const reads = this.#waiting.take(lane, countMax, fits, this.#msOf).filter(isReadable);
     if (reads.length === 0) return;
     const started = reads.map((job) => ({
       job,
@@ -429,19 +458,13 @@ export class ReaderPool {
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
   }
 
-  /**
-   * Returns how many of the oldest long queries go into the next message. They must belong to one database, so
-   * that a wrong estimate delays no other database, and each executor gets only its share of the queue.
-   */
-  #longCount(): number {
-    const share = Math.ceil(this.#waiting.lengthOf("long") / this.#slots.all.length);
-    const reads = this.#waiting.oldest("long", Math.min(share, READS_PER_MESSAGE_MAX.long));
-    let totalMs = 0;
-    const end = reads.findIndex(({ expectedMs = Infinity, view }) =>
-      (totalMs += expectedMs) > LONG_MESSAGE_MS_MAX || view.database !== reads[0]!.view.database
-    );
-    return end < 0 ? reads.length : Math.max(1, end);
-  }
+  /** Returns the time that a query is assumed to add to its message. */
+  readonly #msOf = ({ lane, expectedMs = Infinity, view }: QueryJob): Milliseconds => {
+    if (lane === "long") return expectedMs;
+    return lane === "unknown" && this.#slots.hasSeveralDatabases
+      ? this.#unknownMs.get(view.database) ?? 0
+      : 0;
+  };
 
   /** @returns true if the query was still queued, or false if its executor has to stop it */
   #cancel(jobId: number): boolean {
@@ -469,10 +492,8 @@ function claimOf(read: QueryJob): Claim {
   return { kind: "query", database: read.view.database, lane: read.lane, isSpooled: isSpooled(read) };
 }
 
-/** Whether two queries of one lane may use the same executors. */
-function isAlike(a: QueryJob, b: QueryJob): boolean {
-  return a.view.database === b.view.database && isSpooled(a) === isSpooled(b) &&
-    (a.job.kind === "pages") === (b.job.kind === "pages");
+function inFlowOf({ flow }: QueryJob): Fits<QueryJob> {
+  return (other) => other.flow === flow;
 }
 
 function queueFull(): NodeError {
@@ -497,109 +518,5 @@ function isReadable({ view, otherViews, settle }: QueryJob): boolean {
   } catch (error) {
     settle(error as NodeError);
     return false;
-  }
-}
-
-const LANES: readonly ReadLane[] = ["short", "unknown", "long"];
-
-/** Maximum size of the SQL and parameters in one message, which is built and copied as a whole. */
-const MESSAGE_BYTES_MAX = 1024 * 1024;
-
-/**
- * The queries that are waiting for an executor, by lane. A lane is served in rounds of one query per database, so
- * that a database's backlog delays only that database.
- */
-export class ReadQueue<
-  T extends {
-    readonly lane: ReadLane;
-    round?: number | undefined;
-    readonly job: { readonly jobId: number } & Statement;
-    readonly view: { readonly database: { readonly groupId: GroupId } };
-  },
-> {
-  readonly #lanes: Readonly<Record<ReadLane, T[]>> = { short: [], unknown: [], long: [] };
-  /** The round of each database's newest query in each lane. A lane starts over when it is empty. */
-  readonly #rounds: Record<ReadLane, WeakMap<object, number>> = {
-    short: new WeakMap(),
-    unknown: new WeakMap(),
-    long: new WeakMap(),
-  };
-
-  get length(): number {
-    const { short, unknown, long } = this.#lanes;
-    return short.length + unknown.length + long.length;
-  }
-
-  all(): T[] {
-    return LANES.flatMap((lane) => this.#lanes[lane]);
-  }
-
-  lengthOf(lane: ReadLane): number {
-    return this.#lanes[lane].length;
-  }
-
-  oldest(lane: ReadLane, countMax: number): T[] {
-    return this.#lanes[lane].slice(0, countMax);
-  }
-
-  push(read: T): void {
-    const { lane, view: { database } } = read;
-    const reads = this.#lanes[lane];
-    if (reads.length === 0) this.#rounds[lane] = new WeakMap();
-    const round = read.round = this.#nextRound(lane, database);
-    this.#rounds[lane].set(database, round);
-    reads.splice(reads.findLastIndex((other) => (other.round ?? 0) <= round) + 1, 0, read);
-  }
-
-  #nextRound(lane: ReadLane, database: object): number {
-    const current = this.#lanes[lane].find(({ round }) => round !== undefined)?.round ?? 0;
-    return Math.max(current, this.#rounds[lane].get(database) ?? 0) + 1;
-  }
-
-  /** Removes the last query of the longest lane, if a new query of the database would be served before it. */
-  takeBehind(database: object): T | undefined {
-    const lane = LANES.reduce((a, b) => this.lengthOf(b) > this.lengthOf(a) ? b : a);
-    const reads = this.#lanes[lane];
-    return (reads.at(-1)?.round ?? 0) > this.#nextRound(lane, database) ? reads.pop() : undefined;
-  }
-
-  /** Returns queries to the front of the queue, because they have already waited. */
-  putBack(reads: readonly T[]): void {
-    for (const read of reads.toReversed()) {
-      read.round = undefined;
-      this.#lanes[read.lane].unshift(read);
-    }
-  }
-
-  /** Moves a lane's matching queries to its front, and returns their number. */
-  promote(lane: ReadLane, fits: (read: T) => boolean): number {
-    return this.#lanes[lane].sort((a, b) => Number(fits(b)) - Number(fits(a))).findLastIndex(fits) + 1;
-  }
-
-  /**
-   * Removes the oldest queries of a lane: at least one, and at most what fits in one message. All belong to
-   * the same group.
-   */
-  take(lane: ReadLane, countMax: number): T[] {
-    const reads = this.#lanes[lane];
-    let count = 0;
-    for (let bytes = 0; count < countMax && count < reads.length; count++) {
-      const { job, view } = reads[count]!;
-      bytes += statementSize(job);
-      if (count === 0) continue;
-      if (bytes > MESSAGE_BYTES_MAX || view.database.groupId !== reads[0]!.view.database.groupId) break;
-    }
-    return reads.splice(0, count);
-  }
-
-  /** Removes and returns the queries that match the predicate. */
-  takeWhere(fits: (read: T) => boolean): T[] {
-    const taken: T[] = [];
-    for (const lane of LANES) {
-      const reads = this.#lanes[lane];
-      if (!reads.some(fits)) continue;
-      for (const read of reads.splice(0)) (fits(read) ? taken : reads).push(read);
-    }
-    return taken;
   }
 }

@@ -446,6 +446,15 @@ function isStalled({ isBusy, checkCount }: ExecutorSlot): boolean {
 }
 
 /**
+ * Whether only writes run on these executors, and one began while the work was waiting. A write of unknown cost
+ * may take the last executor, so a stream of them would never leave two for other work.
+ */
+function isOvertaken(taken: readonly ExecutorSlot[], queuedMs: Milliseconds): boolean {
+  return taken.some(({ beganMs }) => beganMs > queuedMs) &&
+    taken.every(({ jobs: [job], lane }) => job?.kind === "writer" && lane === "unknown");
+}
+
+/**
  * The interchangeable executors that run queries and writes. This class decides which of them may take a job
  * and when to start another.
  */
@@ -465,6 +474,8 @@ export class ExecutorSlots {
    * executors that are already running.
    */
   isStartPaused = false;
+  /** Whether the node has several user databases, even if only one has been used so far. */
+  hasSeveralDatabases = false;
 
   constructor(
     count: number,
@@ -482,6 +493,11 @@ export class ExecutorSlots {
   /** Whether the memory budget allows no further executor. */
   get isFull(): boolean {
     return this.#slots.length >= this.countMax;
+  }
+
+  /** Without a memory budget, the most executors that can run anything but short statements. */
+  get longCountMax(): number {
+    return this.#count - 1 + EXTRA_MAX;
   }
 
   /** Whether as many executors have open transactions as the memory budget allows in total. */
@@ -526,24 +542,33 @@ export class ExecutorSlots {
   /**
    * Returns idle executors for work that may be slow. Executors with open transactions are excluded. One
    * executor is kept free for short statements, unless it is the only executor.
+   * @param queuedMs when the work began to wait
    */
-  forAny(): ExecutorSlot[] {
+  forAny(queuedMs = Infinity): ExecutorSlot[] {
     const normal = this.#slots.filter((slot) =>
       !slot.isSlow && !slot.isInTransaction && (slot.isReady || !this.isStartPaused)
     );
-    const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot)).length;
-    if (normal.length > 1 && taken + 1 >= normal.length) return [];
+    const taken = normal.filter((slot) => (slot.isBusy && slot.lane !== "short") || isStalled(slot));
+    const isLast = normal.length > 1 && taken.length + 1 >= normal.length;
+    if (isLast && (this.isAnotherComing() || !isOvertaken(taken, queuedMs))) return [];
     if (normal.length === 1 && this.isShortSliceRunning) return [];
     const free = normal.filter((slot) => this.#isIdle(slot)).toReversed();
     // As a last resort, use an executor that has an open transaction rather than wait forever.
     return normal.length > 0 || this.isAnotherComing() ? free : this.idle;
   }
 
+  /** Like `forAny`, for a query of unknown cost. It takes a demoted executor if no more can be demoted or replaced. */
+  forUnknown(queuedMs: Milliseconds): ExecutorSlot[] {
+    const free = this.forAny(queuedMs);
+    if (free.length > 0 || this.#extraCount < EXTRA_MAX) return free;
+    return this.idle.filter((slot) => slot.isSlow && !slot.isInTransaction);
+  }
+
   /**
    * Returns idle executors for work that is known to be slow, listing demoted executors first. A write gets one with a
    * low priority only if no other is available or can be demoted.
    */
-  forLong(work: "query" | "write"): ExecutorSlot[] {
+  forLong(work: "query" | "write", queuedMs = Infinity): ExecutorSlot[] {
     const isFree = (slot: ExecutorSlot): boolean =>
       slot.isSlow && !slot.isInTransaction && this.#isIdle(slot);
     // If no further executor can start, the last one for short statements must stay available for them.
@@ -551,7 +576,7 @@ export class ExecutorSlots {
     const isLast = slow.length + 1 >= this.countMax;
     const free = this.#slots.filter(isFree);
     const low = free.filter((slot) => slot.hasLowPriority);
-    const normal = [...free.filter((slot) => !slot.hasLowPriority), ...(isLast ? [] : this.forAny())];
+    const normal = [...free.filter((slot) => !slot.hasLowPriority), ...(isLast ? [] : this.forAny(queuedMs))];
     if (work === "query") return [...low, ...normal];
     const isExhausted = isLast || slow.length >= EXTRA_MAX || this.isStartPaused;
     return normal.length === 0 && isExhausted ? low : normal;
@@ -654,9 +679,13 @@ export class ExecutorSlots {
     return this.#makeSlot(`executor-${++this.#lastNumber}`);
   }
 
+  /** The number of executors that should be replaced by an additional one. */
+  get #extraCount(): number {
+    return this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || isStalled(slot)).length;
+  }
+
   #mayStart(): boolean {
-    const extra = this.#slots.filter((slot) => slot.isSlow || slot.isInTransaction || isStalled(slot)).length;
-    return this.#slots.length < Math.min(this.#count + Math.min(extra, EXTRA_MAX), this.countMax);
+    return this.#slots.length < Math.min(this.#count + Math.min(this.#extraCount, EXTRA_MAX), this.countMax);
   }
 
   /** Whether an executor is starting, or `startAnother` would start one. */

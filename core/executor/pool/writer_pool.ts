@@ -257,7 +257,7 @@ export class WriterPool {
       return local.slotInTurn;
     }
     if (home?.transactions.has(database)) return home.isBusy ? undefined : home;
-    const free = this.#freeFor(claimOf(job));
+    const free = this.#freeFor(claimOf(job), job.queuedMs);
     const groups = mayJoinGroup ? this.#openGroups() : [];
     if (home !== undefined) {
       if (free.includes(home) || groups.includes(home)) return home;
@@ -266,9 +266,9 @@ export class WriterPool {
     return groups[0] ?? free.toSorted((a, b) => a.writers.size - b.writers.size)[0];
   }
 
-  #freeFor(claim: Claim): readonly ExecutorSlot[] {
+  #freeFor(claim: Claim, queuedMs = Infinity): readonly ExecutorSlot[] {
     const { lane } = claim;
-    const free = lane === "long" ? this.#slots.forLong("write") : this.#slots.forWrite(lane);
+    const free = lane === "long" ? this.#slots.forLong("write", queuedMs) : this.#slots.forWrite(lane);
     // Moving a session away from open transactions would cost more than a short write does.
     if (lane === "short" && !claim.beginsTransaction) return free;
     const chosen = this.#deps.isolation?.choose(claim, free) ?? free;

@@ -1,6 +1,7 @@
 import { isCall } from "../../sql_text/call_statement.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
+import { textHash } from "../../sql/statistics/text_hash.ts";
 import type { PagesJob } from "../messages.ts";
 
 /**
@@ -19,9 +20,11 @@ const SHORT_MS_MAX = 1;
 const INLINE_WRITE_MS_MAX = 20;
 /** A statement known to take this long runs at low priority from the start. */
 export const SLOW_MS_MIN = 100;
-/** These limits on the number and length of remembered statements bound the cache at about 1 MB. */
+/** A longer statement is remembered by its hash, so these limits bound the cache at about 1 MB. */
 const STATEMENTS_MAX = 1_000;
 const TEXT_LENGTH_MAX = 1_000;
+/** The hash covers this many characters at each end of a statement, which bounds the main thread's work. */
+const HASHED_LENGTH_MAX = 8_192;
 /**
  * How much a fast run lowers a statement's cost estimate, as a fraction. The estimate falls slowly because
  * the same statement may be slow again with other parameters.
@@ -52,6 +55,8 @@ interface Cost {
 export class QueryCosts {
   readonly #costs = new RecentMap<string, Cost>(STATEMENTS_MAX);
   readonly #areExecutorsScarce: boolean;
+  /** A statement is looked up several times in a row. */
+  #lastHashed = { sql: "", key: "" };
 
   /**
    * @param areExecutorsScarce set under a memory budget, where long statements may have to wait for each other.
@@ -63,7 +68,7 @@ export class QueryCosts {
 
   /** Returns undefined if the statement has not been measured. */
   estimateMs(sql: string): Milliseconds | undefined {
-    return this.#costs.get(sql)?.estimateMs;
+    return this.#costs.get(this.#keyOf(sql))?.estimateMs;
   }
 
   laneOf(sql: string, shortMsMax = SHORT_MS_MAX): ReadLane {
@@ -96,14 +101,23 @@ export class QueryCosts {
    * estimate counts, because a slow statement must not take the last executor.
    */
   isSlow(sql: string): boolean {
-    const { estimateMs = 0, lastMs = 0 } = this.#costs.get(sql) ?? {};
+    const { estimateMs = 0, lastMs = 0 } = this.#costs.get(this.#keyOf(sql)) ?? {};
     return (this.#areExecutorsScarce ? estimateMs : lastMs) >= SLOW_MS_MIN;
   }
 
   record(sql: string, milliseconds: Milliseconds): void {
-    if (sql.length > TEXT_LENGTH_MAX) return;
     const before = this.estimateMs(sql) ?? 0;
     const estimateMs = Math.max(milliseconds, before + (milliseconds - before) * DECAY);
-    this.#costs.set(sql, { estimateMs, lastMs: milliseconds });
+    this.#costs.set(this.#keyOf(sql), { estimateMs, lastMs: milliseconds });
+  }
+
+  /** Statements with the same hash share an estimate, which affects only where they run. */
+  #keyOf(sql: string): string {
+    if (sql.length <= TEXT_LENGTH_MAX) return sql;
+    if (sql !== this.#lastHashed.sql) {
+      const ends = [sql.slice(0, HASHED_LENGTH_MAX), sql.slice(HASHED_LENGTH_MAX).slice(-HASHED_LENGTH_MAX)];
+      this.#lastHashed = { sql, key: [sql.length, ...ends.map(textHash)].join(" ") };
+    }
+    return this.#lastHashed.key;
   }
 }

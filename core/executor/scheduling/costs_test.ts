@@ -13,10 +13,8 @@ Deno.test("QueryCosts classifies a query after its first run, and one slow run o
   strictEqual(costs.laneOf("a"), "short");
 });
 
-Deno.test("QueryCosts keeps a bounded number of recently used statements and ignores long ones", () => {
+Deno.test("QueryCosts keeps a bounded number of recently used statements", () => {
   const costs = new QueryCosts();
-  costs.record("x".repeat(1_001), 0.01);
-  strictEqual(costs.laneOf("x".repeat(1_001)), "unknown");
   for (let i = 0; i < 1_500; i++) {
     costs.record("used", 0.01);
     costs.record(`query ${i}`, 0.01);
@@ -26,6 +24,17 @@ Deno.test("QueryCosts keeps a bounded number of recently used statements and ign
     "unknown",
     "short",
   ]);
+});
+
+Deno.test("QueryCosts tells long statements apart by their length and both ends", () => {
+  for (const length of [1_001, 10_000, 1_000_000]) {
+    const costs = new QueryCosts();
+    const text = "x".repeat(length);
+    costs.record(`a${text}a`, 0.01);
+    costs.record(`b${text}a`, 500);
+    const lanes = [`a${text}a`, `b${text}a`, `a${text}b`, `a${text}xa`].map((sql) => costs.laneOf(sql));
+    deepStrictEqual([lanes, costs.isSlow(`b${text}a`)], [["short", "long", "unknown", "unknown"], true]);
+  }
 });
 
 Deno.test("an unmeasured procedure call counts as short, because its first run includes loading the module", () => {

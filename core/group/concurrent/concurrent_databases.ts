@@ -84,7 +84,7 @@ export class ConcurrentDatabases {
     const view = database.openView();
     const deadlineMs = clock.nowMs() + READ_MS_MAX;
     const query = { sql: SELECT_CONCURRENT, parameters: [], deadlineMs, isRerun: true, ...AS_ROWS };
-    const { bytes } = await pool.read(view, query).finally(() => view.close());
+    const { bytes } = await pool.read(view, { ...query, share: "none" }).finally(() => view.close());
     return toRows<readonly [number]>(bytes)[0]?.[0] === 1;
   }
 

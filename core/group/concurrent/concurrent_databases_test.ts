@@ -42,7 +42,7 @@ Deno.test("ConcurrentDatabases reads a database's setting once, and closes the v
     deepStrictEqual(await Promise.all([concurrent.isOn("main"), concurrent.isOn("main")]), [isOn, isOn]);
     strictEqual(concurrent.isOn("main"), isOn);
     const query = { sql: SELECT_CONCURRENT, parameters: [], format: "json", rowShape: "arrays" };
-    deepStrictEqual(state.queries, [{ ...query, deadlineMs: 1_050, isRerun: true }]);
+    deepStrictEqual(state.queries, [{ ...query, deadlineMs: 1_050, isRerun: true, share: "none" }]);
     strictEqual(state.openViews, 0);
   }
 });

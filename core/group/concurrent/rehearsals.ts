@@ -163,7 +163,7 @@ export class Rehearsals {
     const running = andThen(
       pool.readInTurn(view, query, signal),
       (fields): MaybePromise<EncodedFields | NodeError> =>
-        fields ?? outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal })),
+        fields ?? outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal, share: "transaction" })),
     );
     return andThen(running, (fields) => {
       if (fields instanceof NodeError) return reasonFor(fields, isNewView);

@@ -81,7 +81,14 @@ Deno.test("Rehearsals sends every input of a statement to the pool, and records 
   }];
   const rehearsal = { earlier: [], isNewView: false, isWrite: true, counters, rowids, foreignKeys: false };
   const job = { ...statement, ...FORMAT, wallMs: 1_000, rehearsal, isRerun: false };
-  deepStrictEqual(jobs, [{ ...job, view: VIEW, deadlineMs: 99, tokenId: "id", signal }]);
+  deepStrictEqual(jobs, [{
+    ...job,
+    view: VIEW,
+    deadlineMs: 99,
+    tokenId: "id",
+    signal,
+    share: "transaction",
+  }]);
   const expected = { size: 1, bytes: fields.bytes, counters: fields.outcome };
   deepStrictEqual(journal.entries, [{
     ...statement,

@@ -33,7 +33,7 @@ export async function readRows<Row>(
 ): Promise<Row[] | undefined> {
   const view = database.openView();
   try {
-    return toRows<Row>((await pool.read(view, { ...query, deadlineMs, ...AS_ROWS })).bytes);
+    return toRows<Row>((await pool.read(view, { ...query, deadlineMs, share: "none", ...AS_ROWS })).bytes);
   } catch (error) {
     if (isNothingSet(error)) return undefined;
     throw error;

@@ -111,7 +111,7 @@ export class Quotas {
     const { pageCount, pageSize } = source;
     const view = source.openView();
     const job = { kind: "key_pages", sql: "key pages", parameters: [], ...AS_ROWS, deadlineMs } as const;
-    const { bytes } = await this.#deps.pool.read(view, job).finally(() => view.close());
+    const { bytes } = await this.#deps.pool.read(view, { ...job, share: "none" }).finally(() => view.close());
     const { keyPages } = fromBytes(bytes) as { keyPages: number };
     this.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
   }

@@ -349,7 +349,13 @@ export class ReadPath {
     const { pool } = this.#deps;
     const view = this.openView(name, at);
     try {
-      const { bytes } = await pool.read(view, { sql: HAS_MODULES, parameters: [], deadlineMs, ...AS_ROWS });
+      const { bytes } = await pool.read(view, {
+        sql: HAS_MODULES,
+        parameters: [],
+        deadlineMs,
+        share: "none",
+        ...AS_ROWS,
+      });
       return new FileView(
         view,
         pool.pages,

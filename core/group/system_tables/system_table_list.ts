@@ -300,7 +300,7 @@ export class SystemTableList {
   async #firstText(view: View, sql: string): Promise<string> {
     const { pool, clock } = this.#deps;
     const deadlineMs = clock.nowMs() + LIMITS.requestMsDefault;
-    const { bytes } = await pool.read(view, { sql, parameters: [], deadlineMs, ...AS_ROWS });
+    const { bytes } = await pool.read(view, { sql, parameters: [], deadlineMs, share: "none", ...AS_ROWS });
     return assertDefined(toRows<readonly [string]>(bytes)[0], "the only row")[0];
   }
 

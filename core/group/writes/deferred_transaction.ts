@@ -282,7 +282,9 @@ export class DeferredTransaction implements Transaction, Participant {
       if (fields !== undefined) return record(fields);
       deadlineMs ??= clock.nowMs() + timeoutMs;
       const { tokenId } = this.#options;
-      return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal })).then(record);
+      return outcomeOf(pool.read(view, { ...query, deadlineMs, tokenId, signal, share: "transaction" })).then(
+        record,
+      );
     });
   }
 

@@ -64,7 +64,7 @@ export async function areReadsValid({ database, index }: PointInTime, upgrade: U
       const { format, rowShape, wallMs } = recorded;
       const query = { sql, options, parameters, caller, format, rowShape, wallMs, isRerun: true };
       return pool.readInline(now.database, query, now.index) ??
-        await pool.read(now, { ...query, deadlineMs: untilMs });
+        await pool.read(now, { ...query, deadlineMs: untilMs, share: "none" });
     });
   } finally {
     now.close();

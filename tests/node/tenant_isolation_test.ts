@@ -1,0 +1,255 @@
+/** Tests that a tenant's requests finish while other tenants saturate the node. All times are simulated. */
+import { deepStrictEqual, ok } from "node:assert/strict";
+import { sleep } from "../../core/base/async/sleep.ts";
+import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
+import type { Client } from "../../net/client/client.ts";
+import type { Database } from "../../net/client/database.ts";
+import { ClientCluster } from "../support/client_cluster.ts";
+import { deployment } from "../support/module_text.ts";
+import { NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
+import { timedExecutors } from "../support/timed_executors.ts";
+
+/** A slow statement outlasts every test, so a request that waits for one never finishes. */
+const SLOW = "100000 ms";
+const PATIENT = { timeoutMs: 99_000 };
+const WAIT_MS_MAX = 2_000;
+const SELECT = "SELECT max(v), ? FROM t";
+const INSERT = "INSERT INTO t (v) VALUES (?)";
+const PROCEDURES = `look: () => ask("SELECT 1"), add: () => ask("INSERT INTO t (v) VALUES (1)")`;
+
+class Tenants {
+  readonly #client: Client;
+  /** The errors of the load, which would otherwise be lighter than intended without anyone noticing. */
+  readonly #errors = new Set<string>();
+  #callCount = 0;
+  isOver = false;
+
+  constructor(readonly cluster: NodeCluster) {
+    this.#client = new ClientCluster(cluster).client;
+  }
+
+  /** Returns a node that has just restarted, so that it has run no tenant's SQL. */
+  static async start(names: readonly string[], tuning: NodeTuning = {}): Promise<Tenants> {
+    // Every statement needs an executor.
+    const cluster = new NodeCluster(1, { ...tuning, inline: { load: () => new Promise(() => {}) } });
+    await cluster.add(1);
+    const before = new Tenants(cluster);
+    for (const name of names) {
+      await cluster.finish(before.db(name).execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)"));
+    }
+    const module = deployment("m", PROCEDURES, ["look"]);
+    await cluster.finish(before.db(names[0]!).execute("CALL modules.deploy(?)", [module]));
+    cluster.wrapExecutors = timedExecutors;
+    await cluster.restart(1);
+    await cluster.until(() => cluster.node(1).isReady());
+    return new Tenants(cluster);
+  }
+
+  db(name: string): Database {
+    return this.#client.database(name);
+  }
+
+  /** Keeps this many calls in progress. */
+  repeat(count: number, name: string, call: (db: Database, number: number) => Promise<unknown>): void {
+    const db = this.db(name);
+    const repeat = async (): Promise<void> => {
+      while (!this.isOver) await call(db, this.#callCount++);
+    };
+    for (let i = 0; i < count; i++) repeat().catch(({ code }) => this.#errors.add(code));
+  }
+
+  /** Lets the node learn a query's cost. It ignores the first run, because the executor is new. */
+  async teach(query: () => Promise<unknown>): Promise<void> {
+    for (let i = 0; i < 2; i++) {
+      await this.cluster.advance(1_500);
+      await this.cluster.finish(query());
+    }
+  }
+
+  /** Returns the number of the database's queries that have an executor. */
+  runningCount(name: string): number {
+    return this.cluster.node(1).member.pool.activeReads(name).filter(({ state }) => state === "running")
+      .length;
+  }
+
+  /** Returns the names of the requests that did not finish in time. */
+  async late(requests: Record<string, () => Promise<unknown>>): Promise<string[]> {
+    const { clock } = this.cluster.network;
+    const late: string[] = [];
+    for (const [name, request] of Object.entries(requests)) {
+      const timeout = sleep(clock, WAIT_MS_MAX).then(() => false);
+      if (!await this.cluster.finish(Promise.race([request().then(() => true), timeout]))) late.push(name);
+    }
+    return late;
+  }
+
+  stop(): void {
+    this.isOver = true;
+    this.cluster.crash(1);
+    deepStrictEqual([...this.#errors], []);
+  }
+}
+
+function everyRequest(db: Database) {
+  return {
+    read: () => db.query("SELECT v FROM t WHERE id = 1"),
+    scan: () => db.query("SELECT count(*), ? FROM t", ["5 ms"]),
+    write: () => db.execute("REPLACE INTO t VALUES (1, 1)"),
+    transaction: () =>
+      db.transaction(async (tx) => {
+        await tx.query("SELECT sum(v), ? FROM t", ["5 ms"]);
+        await tx.execute("UPDATE t SET v = v + 1");
+        await tx.execute("UPDATE t SET v = v + 2");
+      }),
+    backup: () => Array.fromAsync(db.backup()),
+    "change feed": () => Array.fromAsync(db.changes({ after: 0, follow: false })),
+    "slow query": () => db.query("SELECT min(v), ? FROM t", ["150 ms"]),
+    "slow write": () => db.execute("UPDATE t SET v = ?", ["150 ms"]),
+  };
+}
+
+function queries(count: number, sql: string | ((number: number) => string), cost: string) {
+  return (tenants: Tenants, name = "busy"): void =>
+    tenants.repeat(count, name, (db, n) => db.query(typeof sql === "string" ? sql : sql(n), [cost], PATIENT));
+}
+
+const MANY = ["busy", "busy2", "busy3", "busy4"];
+
+const BUDGETS: [suffix: string, NodeTuning][] = [
+  ["", {}],
+  [", under the smallest --memory", { memory: divideMemory(MEMORY_BYTES_MIN, 19), readerCount: 1 }],
+];
+
+const LOADS: Record<string, (tenants: Tenants) => void | Promise<void>> = {
+  "short queries": queries(400, SELECT, "1 ms"),
+  "scans": queries(40, SELECT, "20 ms"),
+  "scans with a long text": queries(40, SELECT.padEnd(1_100), "20 ms"),
+  "scans with literals": queries(40, (n) => `${SELECT} WHERE id <> ${n}`, "50 ms"),
+  "new slow queries": queries(30, SELECT, SLOW),
+  "slow queries with literals": queries(30, (n) => `${SELECT} WHERE id <> ${n}`, SLOW),
+  "known slow queries": async (tenants) => {
+    await tenants.teach(() => tenants.db("busy").query(SELECT, ["200 ms"]));
+    queries(30, SELECT, SLOW)(tenants);
+  },
+  "slow queries that used to be short": async (tenants) => {
+    await tenants.teach(() => tenants.db("busy").query(SELECT, ["0.1 ms"]));
+    queries(30, SELECT, SLOW)(tenants);
+  },
+  "slow queries among briefer ones": (tenants) => {
+    queries(30, (n) => `${SELECT} WHERE id <> ${n}`, "1100 ms")(tenants);
+    queries(6, SELECT, SLOW)(tenants);
+  },
+  "slow writes": (tenants) => tenants.repeat(20, "busy", (db) => db.execute(INSERT, [SLOW], PATIENT)),
+  "slow transactions that read": (tenants) =>
+    tenants.repeat(30, "busy", (db) => db.transaction((tx) => tx.query(SELECT, [SLOW], PATIENT))),
+  "slow transactions that write": (tenants) =>
+    tenants.repeat(20, "busy", (db) => db.transaction((tx) => tx.execute(INSERT, [SLOW], PATIENT))),
+  "idle transactions": (tenants) =>
+    tenants.repeat(
+      20,
+      "busy",
+      (db) => db.transaction((tx) => tx.execute(INSERT, [1]).then(() => new Promise(() => {}))),
+    ),
+  "slow procedures": (tenants) => {
+    for (const name of ["look", "add"]) {
+      tenants.repeat(30, "busy", (db) => db.query(`CALL m.${name}(?)`, [`"${SLOW}"`], PATIENT));
+    }
+  },
+  "live queries": (tenants) => {
+    tenants.repeat(30, "busy", async (db, n) => {
+      for await (const _ of db.live(`${SELECT} WHERE id <> ${n}`, ["80 ms"])) if (tenants.isOver) return;
+    });
+    tenants.repeat(1, "busy", (db) => db.execute(INSERT, ["20 ms"]));
+  },
+  "backups": (tenants) => tenants.repeat(20, "busy", (db) => Array.fromAsync(db.backup())),
+  "slow queries of several tenants": (tenants) => {
+    for (const name of MANY.slice(0, 3)) queries(20, SELECT, SLOW)(tenants, name);
+  },
+  "writes with literals from several tenants": (tenants) => {
+    for (const name of MANY) {
+      tenants.repeat(1, name, (db, n) => db.execute(`REPLACE INTO t VALUES (1, '${n}, 40 ms')`));
+    }
+  },
+};
+
+for (const [title, load] of Object.entries(LOADS)) {
+  for (const [suffix, tuning] of BUDGETS) {
+    // The budget has space for only two slow statements.
+    if (title === "slow queries of several tenants" && tuning.memory !== undefined) continue;
+    Deno.test(`a tenant's requests finish next to ${title}${suffix}`, async () => {
+      const tenants = await Tenants.start([...MANY, "quiet"], tuning);
+      await load(tenants);
+      // The first round meets the load after it has spread, and the second has known costs.
+      await tenants.cluster.advance(title.includes("slow") ? 20_000 : 1_500, 10);
+      const requests = everyRequest(tenants.db("quiet"));
+      const late = [await tenants.late(requests), await tenants.late(requests)];
+      tenants.stop();
+      deepStrictEqual(late, [[], []]);
+    });
+  }
+}
+
+for (const title of ["new slow queries", "known slow queries", "slow queries that used to be short"]) {
+  Deno.test(`a tenant's requests finish while ${title} are still taking executors`, async () => {
+    const tenants = await Tenants.start(["busy", "quiet"]);
+    await LOADS[title]!(tenants);
+    await tenants.cluster.advance(50);
+    const late = await tenants.late(everyRequest(tenants.db("quiet")));
+    tenants.stop();
+    deepStrictEqual(late, []);
+  });
+}
+
+Deno.test("a tenant's slow queries block neither its own fast queries nor its writes and transactions", async () => {
+  const tenants = await Tenants.start(["busy", "quiet"]);
+  const { read, scan, write, transaction, backup } = everyRequest(tenants.db("busy"));
+  for (const query of [read, scan]) await tenants.teach(query);
+  await LOADS["new slow queries"]!(tenants);
+  await tenants.cluster.advance(20_000, 10);
+  const late = await tenants.late({ read, scan, write, transaction, backup });
+  tenants.stop();
+  deepStrictEqual(late, []);
+});
+
+for (const [suffix, tuning] of BUDGETS) {
+  Deno.test(`two tenants with slow queries each run one of them and a write${suffix}`, async () => {
+    const names = ["busy", "busy2"];
+    const tenants = await Tenants.start(names, tuning);
+    for (const name of names) {
+      queries(30, SELECT, SLOW)(tenants, name);
+      await tenants.cluster.advance(10_000, 10);
+    }
+    const late = await tenants.late(
+      Object.fromEntries(names.map((name) => [name, everyRequest(tenants.db(name)).write])),
+    );
+    const areRunning = names.map((name) => tenants.runningCount(name) > 0);
+    tenants.stop();
+    deepStrictEqual([late, areRunning], [[], [true, true]]);
+  });
+}
+
+for (const names of [["busy"], ["busy", "unused"]]) {
+  Deno.test(`slow queries get ${names.length === 1 ? "all executors on a node with one database" : "only a share if another database exists"}`, async () => {
+    const tenants = await Tenants.start(names);
+    await LOADS["new slow queries"]!(tenants);
+    await tenants.cluster.advance(20_000, 10);
+    const count = tenants.runningCount("busy");
+    tenants.stop();
+    deepStrictEqual(count, names.length === 1 ? 18 : 10);
+  });
+}
+
+Deno.test("a tenant gets about as many scans next to a long or literal-filled query as next to a short one", async () => {
+  const counts: number[] = [];
+  for (const sql of [SELECT, SELECT.padEnd(1_100), (n: number) => `${SELECT} WHERE id <> ${n}`]) {
+    const tenants = await Tenants.start(["busy", "quiet"]);
+    queries(20, sql, "8 ms")(tenants);
+    await tenants.cluster.advance(2_000);
+    let count = 0;
+    tenants.repeat(1, "quiet", (db) => everyRequest(db).scan().then(() => count++));
+    await tenants.cluster.advance(2_000);
+    tenants.stop();
+    counts.push(count);
+  }
+  ok(counts[0]! >= 40 && counts.every((count) => count >= 0.75 * counts[0]!), `${counts}`);
+});

@@ -41,6 +41,17 @@ const SAME: Calls = {
   "a write as a query": (db) => db.query(ADD),
   "a failed batch": (db) => db.batch([ADD, "INSERT INTO t VALUES (1, 'x')"]),
   "OR FAIL": (db) => db.execute("INSERT OR FAIL INTO t VALUES (2, 'b'), (1, 'c')"),
+  "failed statements in a transaction": (db) =>
+    db.transaction(async (tx) => {
+      await tx.execute("CREATE TABLE s (n INTEGER) STRICT");
+      const inserts = [
+        "INTO s VALUES (1), ('x')",
+        "OR FAIL INTO s VALUES (2), ('x')",
+        "OR IGNORE INTO t VALUES (5, 1), ('x', 1)",
+      ];
+      for (const insert of inserts) await tx.execute(`INSERT ${insert}`).catch(() => {});
+      return (await tx.query("SELECT n FROM s")).rows;
+    }),
   "two statements": (db) => db.execute(`${ADD}; ${ADD}`),
   "two statements in a batch": (db) => db.batch([`${ADD}; ${ADD}`]),
   "two statements in a transaction": (db) =>

@@ -18,6 +18,8 @@ import { bindParameters } from "../parameters.ts";
 import { SystemTableChanges } from "../procedures/system_table_changes.ts";
 import type { Procedures } from "../procedures/procedures.ts";
 import { newReservedName, reservedNames } from "./key_table.ts";
+import { PartialWrites } from "./partial_writes.ts";
+import { needsUndo } from "../../sql_text/partial_writes.ts";
 import { QuotedReferences } from "./quoted_references.ts";
 import type { SchemaChange } from "./schema_changes.ts";
 import { reloadSchema } from "./schema_text.ts";
@@ -40,6 +42,7 @@ export class StatementRunner {
   readonly #wal: WalMemory;
   readonly #limits: SessionLimits;
   readonly #clock: Clock;
+  readonly #partialWrites: PartialWrites;
   readonly writers: ResultWriters;
   readonly temporary: TemporarySchema;
   readonly legacyAlter: LegacyAlterTable;
@@ -73,6 +76,7 @@ export class StatementRunner {
     this.#wal = wal;
     this.#limits = limits;
     this.#clock = clock;
+    this.#partialWrites = new PartialWrites(session);
     this.writers = new ResultWriters(formats);
     this.foreignKeys = new ForeignKeys(session);
     this.temporary = new TemporarySchema(session, this.foreignKeys, temporarySpace, limits.cacheKib);
@@ -139,6 +143,7 @@ export class StatementRunner {
       this.#session.forgetStatements();
       this.rowids.forgetSchema();
       this.order.forgetSchema();
+      this.#partialWrites.forgetSchema();
     }
     this.mayUndoSchema ||= this.changedSchema;
     this.changedSchema = false;
@@ -191,7 +196,12 @@ export class StatementRunner {
     if ((compiled.columnChange ?? compiled.concurrentSwitch) !== undefined) {
       return this.inSavepoint(undefined, run);
     }
-    return mayFailLate ? this.inSavepoint(compiled, run) : run();
+    return mayFailLate || this.#mayWritePartially(compiled) ? this.inSavepoint(compiled, run) : run();
+  }
+
+  /** A schema change in the same request may still be undone, so nothing is assumed about the tables after one. */
+  #mayWritePartially(compiled: CompiledStatement): boolean {
+    return compiled.countsChanges && (this.changedSchema || this.#partialWrites.isPossible(compiled));
   }
 
   /**
@@ -210,9 +220,10 @@ export class StatementRunner {
       if (!isOrdinary(error) || connection.failure !== undefined || connection.isAutocommit()) throw error;
       // A savepoint cannot be released while a write statement is still active.
       compiled?.engine.reset();
-      // Roll back only if the error did not come from SQLite. After its own errors, SQLite has already undone
-      // the statement, except for changes that `OR FAIL` keeps.
-      if (compiled === undefined || !(error instanceof SqliteError)) {
+      // After most of its own errors, SQLite has already undone the statement, except for changes that `OR FAIL` keeps.
+      const isUndone = compiled !== undefined && error instanceof SqliteError &&
+        !(compiled.countsChanges && needsUndo(compiled.sql, error.resultCode));
+      if (!isUndone) {
         this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);
         this.foreignKeys.noteFailure(rebuildState);
       }

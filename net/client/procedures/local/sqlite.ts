@@ -1,5 +1,6 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.ts";
+import { needsUndo } from "../../../../core/sql_text/partial_writes.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
 import { nativeArguments } from "../../native/native_parameters.ts";
@@ -173,11 +174,16 @@ export class LocalSqlite {
       ),
     );
     const before = this.#counters();
-    let rows: SqliteValue[][] = [];
-    if (columns.length === 0) statement.run(...values);
-    else rows = statement.all(...values) as SqliteValue[][];
-    const after = this.#counters();
+    const step = (): SqliteValue[][] => {
+      if (columns.length > 0) return statement.all(...values) as SqliteValue[][];
+      statement.run(...values);
+      return [];
+    };
     const keyword = keywordOf(sql);
+    const rows = this.isInTransaction && COUNTS_CHANGES.test(keyword)
+      ? this.#undoingFailure(sql, step)
+      : step();
+    const after = this.#counters();
     const changes = COUNTS_CHANGES.test(keyword) && after.total > before.total ? Number(after.changes) : 0;
     // An insert can repeat the previous rowid in another table.
     const hasInserted = changes > 0 && /^(?:INSERT|REPLACE)$/.test(keyword) && !isUpsert(sql);
@@ -189,6 +195,20 @@ export class LocalSqlite {
       changes,
       last_insert_rowid: toJson(this.#rowid),
     };
+  }
+
+  /** Runs a write in a savepoint, because SQLite does not undo it after every error. */
+  #undoingFailure<Result>(sql: string, step: () => Result): Result {
+    this.#db.exec("SAVEPOINT _walraft_statement");
+    try {
+      return step();
+    } catch (error) {
+      const { errcode = 0 } = error as { errcode?: number };
+      if (this.isInTransaction && needsUndo(sql, errcode)) this.#db.exec("ROLLBACK TO _walraft_statement");
+      throw error;
+    } finally {
+      if (this.isInTransaction) this.#db.exec("RELEASE _walraft_statement");
+    }
   }
 
   /** Starts a request or an interactive transaction. As on a node, it reports only its own rowids and changes. */

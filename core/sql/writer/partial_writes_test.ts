@@ -1,0 +1,101 @@
+import { deepEqual, equal, throws } from "node:assert/strict";
+import { SqlDatabase } from "../../../tests/support/sql_database.ts";
+import { mayWritePartially } from "../../sql_text/partial_writes.ts";
+
+const SCHEMA = [
+  "CREATE TABLE Typed (id INTEGER PRIMARY KEY, n INTEGER) /* ) */ Strict",
+  "CREATE TABLE plain (id INTEGER PRIMARY KEY, n)",
+  "CREATE TABLE lenient (id INTEGER PRIMARY KEY ON CONFLICT REPLACE)",
+  "CREATE TABLE source (kind, list, n)",
+  "CREATE INDEX kinds ON source (kind)",
+  "CREATE TABLE copied (n)",
+  "CREATE TABLE keyed (n)",
+  "CREATE TRIGGER copy AFTER INSERT ON copied BEGIN INSERT INTO typed (n) SELECT new.n; END",
+  "CREATE TRIGGER key AFTER INSERT ON keyed BEGIN REPLACE INTO plain VALUES (new.n, 0); END",
+  "INSERT INTO typed (n) VALUES (10), (20), (15)",
+  "INSERT INTO plain VALUES (1, 5), (2, 'x')",
+  "INSERT INTO source VALUES (1, '[1]', 1), (2, '[', 9223372036854775807), (2, '[2]', 5)",
+];
+const TABLES = ["typed", "plain", "lenient", "source", "copied", "keyed"];
+const STATE = `SELECT * FROM (${
+  TABLES.map((name) => `SELECT '${name}', rowid FROM ${name}`).join(" UNION ALL ")
+}
+  UNION ALL SELECT id, n FROM typed UNION ALL SELECT id, n FROM plain)`;
+
+/** Each case has the statements that prepare it in the transaction, and one that fails after its first row. */
+const FAILURES = [
+  ["UPDATE typed SET n = n * 1.5"],
+  ["UPDATE typed SET n = n * 1.5 RETURNING n"],
+  ["INSERT OR IGNORE INTO typed VALUES (7, 1), (8, 'x') -- not OR FAIL"],
+  ["WITH v (n) AS (VALUES (1), ('x')) INSERT INTO copied SELECT n FROM v"],
+  ["INSERT INTO plain VALUES (7, 1), ('x', 1) ON CONFLICT DO UPDATE SET n = 2"],
+  ["REPLACE INTO plain SELECT n, 0 FROM plain"],
+  ["UPDATE OR REPLACE plain SET id = n"],
+  ["INSERT INTO lenient VALUES (1), ('x')"],
+  ["INSERT INTO keyed VALUES ('x')"],
+  ["INSERT INTO source (n) SELECT sum(n) FROM (SELECT * FROM source) GROUP BY kind"],
+  ["INSERT OR IGNORE INTO plain (n) SELECT value FROM source, json_each(list)"],
+  ["UPDATE plain SET n = (SELECT count(*) FROM JSON_TREE(plain.n))"],
+  [
+    "CREATE VIEW counts AS SELECT id, (SELECT count(*) FROM json_each(n)) AS n FROM plain",
+    "UPDATE source SET n = (SELECT n FROM counts WHERE id = kind)",
+  ],
+];
+
+Deno.test("a failed statement in a transaction changes nothing, even if SQLite expected no error", async () => {
+  for (const statements of FAILURES) {
+    const database = await SqlDatabase.open();
+    database.batch(SCHEMA);
+    const state = async () => [await database.rows(STATE), await database.rows("SELECT n FROM source")];
+    const before = await state();
+    database.inside("UPDATE source SET n = n", ...statements.slice(0, -1));
+    throws(() => database.inside(statements.at(-1)!), /datatype|cannot store|overflow|malformed/);
+    database.commitTransaction();
+    deepEqual(await state(), before, statements.at(-1));
+  }
+});
+
+Deno.test("a STRICT table is protected from its creation, and again after its drop is undone", async () => {
+  for (const temporary of ["", "TEMP"]) {
+    const database = await SqlDatabase.open();
+    database.batch(["CREATE TABLE counts (n)"]);
+    const write = "INSERT INTO counts VALUES (NULL)";
+    const attempt = (): void => {
+      throws(() => database.inside("INSERT INTO t VALUES (1), ('x')"), /cannot store/);
+      database.inside("INSERT INTO counts SELECT count(*) FROM t");
+    };
+    database.inside(write, `CREATE ${temporary} TABLE t (n INTEGER) STRICT`);
+    attempt();
+    database.inside("SAVEPOINT s", "DROP TABLE t", write, "ROLLBACK TO s");
+    attempt();
+    database.commitTransaction();
+    deepEqual(await database.rows("SELECT n FROM counts WHERE n NOT NULL"), [[0], [0]]);
+  }
+});
+
+Deno.test("FAIL keeps the earlier rows of a STRICT table, as in SQLite", async () => {
+  const database = await SqlDatabase.open();
+  database.batch([
+    "CREATE TABLE t (n INTEGER) STRICT",
+    "CREATE TABLE u (n INTEGER UNIQUE ON CONFLICT FAIL) STRICT",
+  ]);
+  const failures = [
+    "INSERT OR FAIL INTO t VALUES (2), (3), ('x')",
+    "UPDATE /**/ or fail t SET n = n * 1.5",
+    "INSERT INTO u VALUES (1), (1)",
+  ];
+  for (const sql of failures) throws(() => database.inside(sql));
+  database.commitTransaction();
+  deepEqual(await database.rows("SELECT n FROM t UNION ALL SELECT n FROM u"), [[3], [3], [1]]);
+});
+
+Deno.test("ordinary statements and tables need no savepoint", () => {
+  const ordinary = [
+    "CREATE TABLE district (strict, sum, note DEFAULT 'strict') -- STRICT",
+    "INSERT INTO t (a, b) VALUES (?, (1)) ON CONFLICT (a) DO UPDATE SET a = 1, b = 2",
+    "REPLACE INTO t VALUES (1, 'select')",
+    "INSERT INTO t VALUES (1, 'ignore'), (2, 'json_each ')",
+    "UPDATE t SET sum = (SELECT max(checksum) FROM u)",
+  ];
+  for (const sql of ordinary) equal(mayWritePartially(sql), false, sql);
+});

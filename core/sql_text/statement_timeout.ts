@@ -13,6 +13,7 @@ export function timeoutPragma(sql: string): { readonly ms: number | undefined } 
 
 /** Returns an error's message. A timeout's advice then names `setting`, in place of any that it named before. */
 export function namingTimeout({ code, message }: { code: string; message: string }, setting: string): string {
-  if (code !== "statement_timeout") return message;
+  // The client's `timeout` error can quote a statement's.
+  if (code !== "statement_timeout" && !message.includes("raise the timeout with `")) return message;
   return message.replace(/raise the timeout(?: with `[^`]*`)?/, `raise the timeout with \`${setting}\``);
 }

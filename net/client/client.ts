@@ -642,7 +642,7 @@ export class Client {
       method,
       ...(body === undefined
         ? { path: `${path}${separator}timeout_ms=${nodeTimeoutMs}` }
-        : { path, body: () => text }),
+        : { path, body: () => text, sendsTimeout: true }),
       isWrite: true,
       ...own,
       repeat,

@@ -680,6 +680,7 @@ export class Database {
       method: "POST",
       path: `${this.#path}/${route}`,
       body: () => JSON.stringify(fields),
+      sendsTimeout: true,
       isWrite: true,
       destroys: route === "restore",
       idempotencyKey: key,

@@ -48,6 +48,7 @@ function toCall(path: string, options: DiffOptions): Call {
     method: "POST",
     path,
     body: (remainingMs) => JSON.stringify({ ...fields, timeout_ms: toNodeTimeoutMs(remainingMs) }),
+    sendsTimeout: true,
     isWrite: false,
     repeat: "always",
     purpose: "leader",

@@ -113,6 +113,7 @@ export function databaseCalls<Deployed>(
     const response = await runLongCall(runner, (toNodeMs) => ({
       method: "POST",
       path: pathOf(toNodeMs(timeoutMs), {}),
+      runsSql: true,
       atIndex: usesOwnIndex
         ? (index) => ({
           path: pathOf(toNodeMs(timeoutMs), index === undefined ? { level: "linearizable" } : { index }),

@@ -127,6 +127,8 @@ export function toQueryCall(
     method: "POST",
     path: queryPathOf(path),
     body: bodyOf({}),
+    runsSql: true,
+    sendsTimeout: true,
     query: isRepeatable ? { sql, level, maxAgeMs, params, toNodeMs } : undefined,
     atIndex: level === "index" && index === undefined
       ? (index) => ({ body: bodyOf(index === undefined ? { level: "linearizable" } : { index }) })

@@ -97,6 +97,8 @@ function write(
     method: "POST",
     path: `${path}/${call}`,
     body: () => `${text.slice(0, -1)},"timeout_ms":${toNodeMs(timeoutMs)}}`,
+    runsSql: true,
+    sendsTimeout: true,
     marksReals: options.integers === "bigint",
     isWrite: !dryRun,
     takesLock: true,

@@ -17,7 +17,7 @@ import {
   type ResponseHead,
   type Transport,
 } from "./transport/transport.ts";
-import { isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
+import { amended, isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
 import { onAbort } from "./signals.ts";
 
 /** One logical request, which may take several attempts on different nodes. */
@@ -31,6 +31,10 @@ export interface Call extends CallLimits {
   readonly body?: (remainingMs: number) => string | Uint8Array | Blob | ReadableStream<Uint8Array>;
   /** Set if the body is a query's. A call socket then sends the parts that stay the same only once. */
   readonly query?: QueryParts | undefined;
+  /** Whether the call runs the application's SQL, which is then the likely cause of a timeout. */
+  readonly runsSql?: boolean;
+  /** Whether the body has `timeout_ms`, so that the node explains a timeout. A path with that parameter needs no flag. */
+  readonly sendsTimeout?: boolean;
   readonly contentType?: string;
   /** The response type to request. Defaults to JSON. */
   readonly accept?: string;
@@ -123,10 +127,14 @@ export interface Attempt {
   readonly probes: Probes;
   readonly isReplaced: ProbeOptions["isReplaced"];
   readonly trace: Pick<CallTrace, "httpReason">;
+  /** Set when the attempt has timed out, and only waits for the node's explanation. */
+  isLate?: boolean;
 }
 
 /** This exceeds the default timeout, so a caller that sets a longer one prefers waiting to a quick failure. */
 const LONG_CALL_MS = 60_000;
+/** A node's timeout starts later than the client's, and its error needs time to arrive. */
+const EXPLANATION_MS_MAX = 250;
 
 class AttemptEnded extends Error {
   readonly code: "timeout" | "network_error";
@@ -188,13 +196,18 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
  */
 export function watchAttempt(
   runtime: Runtime,
-  { url, call, timeoutMs, probes, isReplaced }: Attempt,
+  attempt: Attempt,
   waitedMs: number,
   end: (reason: Error) => void,
 ): () => void {
-  const stopDeadline = runtime.startTimer(Math.max(0, timeoutMs - waitedMs), () => {
-    const message = `No response from ${url} within ${Math.round(timeoutMs)} ms`;
-    end(new AttemptEnded("timeout", message + connectionLimitHint(runtime)));
+  const { url, call, timeoutMs, probes, isReplaced } = attempt;
+  const giveUp = (): void =>
+    end(new AttemptEnded("timeout", noResponse(attempt) + connectionLimitHint(runtime)));
+  let stopDeadline = runtime.startTimer(Math.max(0, timeoutMs - waitedMs), () => {
+    if (!nodeTimesOut(attempt)) return giveUp();
+    attempt.isLate = true;
+    const endMs = attempt.startMs + timeoutMs + Math.min(timeoutMs, EXPLANATION_MS_MAX);
+    stopDeadline = runtime.startTimer(Math.max(0, endMs - runtime.nowMs()), giveUp);
   });
   const stopProbe = probes.watch({
     url,
@@ -209,6 +222,29 @@ export function watchAttempt(
     stopDeadline();
     stopProbe();
   };
+}
+
+/** Whether the node's timeout ends at about the same time as the attempt's. */
+function nodeTimesOut({ call, timeoutMs, remainingMs }: Attempt): boolean {
+  return timeoutMs === remainingMs && (call.sendsTimeout ?? call.path.includes("timeout_ms="));
+}
+
+function noResponse({ url, call, timeoutMs }: Attempt): string {
+  const hint = call.runsSql
+    ? "; the statement may be slow or blocked, so make it faster or raise the timeout"
+    : "";
+  return `No response from ${url} within ${Math.round(timeoutMs)} ms${hint}`;
+}
+
+/** Every failure after the attempt's timeout has the code `timeout`. The node's own error becomes the cause. */
+function explainedTimeout({ call }: Attempt, cause: WalraftError): WalraftError {
+  const { message, mayHaveCommitted } = cause;
+  return amended(cause, {
+    code: "timeout",
+    message: `Timed out after ${Math.round(call.timeoutMs)} ms: ${message}`,
+    retry: mayHaveCommitted ? "with_key" : "safe",
+    cause,
+  });
 }
 
 function transportFor(
@@ -293,6 +329,7 @@ export function toResponse(
   }
   if (status >= 200 && status < 300 && value !== null && typeof value === "object") return value as Json;
   const error = toWalraftError(status, value);
+  if (attempt.isLate && error !== undefined) throw explainedTimeout(attempt, error);
   if (error?.code === "wrong_cluster") {
     throw wrongCluster(attempt.url, "another cluster than the nodes that responded earlier");
   }
@@ -304,12 +341,13 @@ export function toResponse(
  * Creates the error for a response that came from a proxy or another program instead of a node. If the status
  * is 5xx, the node may still have run the request.
  */
-function invalidResponse({ url, call }: Attempt, status: number, problem: string, cause: unknown) {
+function invalidResponse(attempt: Attempt, status: number, problem: string, cause: unknown) {
+  const { url, call } = attempt;
   const rejected = status >= 400 && status < 500;
   const advice = status === 413
     ? "; a proxy rejected the request as too large, so raise its body limit, such as nginx's client_max_body_size"
     : "";
-  return new WalraftError({
+  const error = new WalraftError({
     code: "invalid_answer",
     message: `Invalid response from ${url}${call.path}: HTTP ${status} ${problem}${advice}`,
     retry: rejected ? "never" : call.isWrite ? "with_key" : "safe",
@@ -317,21 +355,26 @@ function invalidResponse({ url, call }: Attempt, status: number, problem: string
     status,
     cause,
   });
+  return attempt.isLate ? explainedTimeout(attempt, error) : error;
 }
 
 /** @param reason why the client ended the attempt, if it did */
 export function toFailure(
-  { url, call, token, signal: callSignal }: Attempt,
+  attempt: Attempt,
   reason: unknown,
   error: unknown,
   init: RequestInit,
 ): WalraftError {
+  const { url, call, token, signal: callSignal } = attempt;
   if (error instanceof PermanentFailure) return error;
   const fields = { retry: call.isWrite ? "with_key" : "safe", mayHaveCommitted: call.isWrite } as const;
   if (isWalraftError(error)) {
     // The response came from a different cluster or was too large to read.
     const { code, message, status, retry } = error;
     return new WalraftError({ code, message, status, retry, mayHaveCommitted: call.isWrite });
+  }
+  if (attempt.isLate && !(reason instanceof AttemptEnded && reason.code === "timeout")) {
+    return new WalraftError({ code: "timeout", message: noResponse(attempt), ...fields });
   }
   if (reason instanceof AttemptEnded) {
     return new WalraftError({ code: reason.code, message: reason.message, ...fields });

@@ -381,6 +381,7 @@ export class CallRunner {
       wantsStream,
       token,
       trace,
+      isLate: false,
       isReplaced: isLeader ? (signal) => this.#isReplaced(cluster, url, token, signal) : undefined,
       answerBytesMax: this.#options.answerBytesMax,
       cluster: cluster.known,
@@ -430,7 +431,8 @@ export class CallRunner {
     const { call, cluster, signal } = progress;
     progress.lastFailure = error;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
-    if (signal.aborted) throw cancelled(progress);
+    const hasTimedOut = error.code === "timeout" && this.#remainingMs(progress) <= 0;
+    if (signal.aborted && !hasTimedOut) throw cancelled(progress);
     if (isOutOfFiles(error)) this.#queues?.onOutOfFiles(this.runtime.nowMs());
     const namedNewLeader = this.#learnFrom(cluster, url, error);
     const isUnusable = isUnusableIn(cluster, url, error);

@@ -360,11 +360,50 @@ test("a call that gets no response times out", async (s) => {
     "DELETE FROM t",
   );
   await arrived;
-  s.runtime.advance(1_500);
-  await assert.rejects(
-    call,
-    (error) => isWalraftError(error, "timeout") && error.mayHaveCommitted && error.idempotencyKey === "key-1",
-  );
+  s.runtime.advance(1_750);
+  await assert.rejects(call, {
+    code: "timeout",
+    message: /^No response from .* within 1500 ms; the statement may be slow/,
+    mayHaveCommitted: true,
+    idempotencyKey: "key-1",
+  });
+});
+
+test("a timeout gives the node's explanation if that arrives just afterward", async (s) => {
+  const [a] = s.nodes;
+  const db = s.client({ discover: false, timeoutMs: 1_500 }, [a.url]).database("main");
+  const after = (ms: number, response: () => Response) => {
+    a.script = ({ path }) => {
+      if (path === "/livez") return answer({});
+      s.runtime.advance(ms);
+      return response();
+    };
+  };
+  const slow = () => failure("statement_timeout", { message: "too slow", retry: "never" }, 400);
+  for (const call of [() => db.query("SELECT 1"), () => db.execute("DELETE FROM t"), () => db.checkpoint()]) {
+    after(1_700, slow);
+    const error = await call().catch((error) => error);
+    assert.deepEqual(
+      [error.code, error.message, error.retry, error.mayHaveCommitted, error.cause.code],
+      ["timeout", "Timed out after 1500 ms: too slow", "safe", false, "statement_timeout"],
+    );
+    after(1_400, slow);
+    await assert.rejects(call(), { code: "statement_timeout" });
+  }
+  after(1_700, () => failure("commit_unknown"));
+  await assert.rejects(db.execute("DELETE FROM t"), {
+    code: "timeout",
+    mayHaveCommitted: true,
+    retry: "with_key",
+  });
+  after(1_700, () => new Response("gateway", { status: 504 }));
+  await assert.rejects(db.execute("DELETE FROM t"), { code: "timeout", mayHaveCommitted: true });
+  after(1_700, () => answer(WRITTEN));
+  assert.equal((await db.execute("DELETE FROM t")).changes, 1);
+
+  const aborter = new AbortController();
+  after(1_700, () => (aborter.abort(), slow()));
+  await assert.rejects(db.query("SELECT 1", [], { signal: aborter.signal }), { code: "timeout" });
 });
 
 Deno.test("aborting during backoff stops the retries", async () => {

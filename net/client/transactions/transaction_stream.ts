@@ -325,6 +325,7 @@ export class TransactionStream {
       method: "POST",
       path: `${this.#options.path}/v3/pipeline`,
       body: () => text,
+      runsSql: !isLast,
       isWrite: isLast,
       takesLock: this.#options.begin !== BEGIN_READ,
       // A baton is valid for only one request, so a request that carries one cannot be retried. The first

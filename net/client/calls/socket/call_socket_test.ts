@@ -194,7 +194,7 @@ Deno.test("a write that never left the process has not committed", async () => {
   await turns();
   controller.abort();
   await rejects(aborted!, { code: "cancelled", mayHaveCommitted: false });
-  s.runtime.advance(100);
+  s.runtime.advance(200);
   await rejects(late!, { code: "timeout", mayHaveCommitted: false, retry: "safe" });
   s.socket.onClosed(new Error("reset"));
   await lost;
@@ -224,7 +224,7 @@ Deno.test("a sent write may have committed, and an abort or timeout cancels only
   controller.abort();
   await rejects(aborted!, { code: "cancelled", mayHaveCommitted: true });
   await s.advance(750);
-  s.runtime.advance(149);
+  s.runtime.advance(149 + 250);
   equal(s.sent.entries.length, 4);
   s.runtime.advance(1);
   await rejects(late!, { code: "timeout", mayHaveCommitted: true });
@@ -298,7 +298,7 @@ Deno.test("a process that was frozen, or whose call timed out in silence, leaves
     const failure = rejects(s.read({ timeoutMs: 300 }), { code: "timeout" });
     await turns();
     wallMs += silentMs;
-    s.runtime.advance(300);
+    s.runtime.advance(300 + 250);
     await failure;
     equal(s.socket.isUsable(), silentMs === 100);
   }

@@ -143,6 +143,7 @@ export class NodeRuntime implements TransportHandler {
   #makePool(slow: SlowStatements, quarantine: Quarantine): SqlPool {
     const { startExecutor, inlineWork, readerCount, clock, random, endOfTurn, events } = this.options;
     const groupOf = (groupId: GroupId): Group => assertDefined(this.groups.get(groupId), `group ${groupId}`);
+    const isUserName = (name: string): boolean => name !== SETTINGS_DATABASE;
     const diskOf = (groupId: GroupId): Disk => groupOf(groupId).options.disk;
     return new SqlPool({
       start: startExecutor,
@@ -157,8 +158,8 @@ export class NodeRuntime implements TransportHandler {
       quarantine,
       segments: (groupId) => groupOf(groupId).options.log.segments(),
       hasSeveralDatabases: () =>
-        this.groups.values().flatMap(({ options }) => options.store.visible())
-          .filter(({ name }) => name !== SETTINGS_DATABASE).drop(1).some(() => true),
+        [...this.groups.values()].flatMap(({ options }) => options.store.list({ limit: 2 }, isUserName))
+          .length > 1,
       sizeQuota: (database) => groupOf(database.groupId).quotas.of(database.name).sizeBytes,
       executorPercent: (database) => groupOf(database.groupId).quotas.of(database.name).executorPercent,
       findCode: (groupId, hash) => groupOf(groupId).systemTables.code.read(hash),

@@ -4,6 +4,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { type EngineStatement, StorageClass } from "../engine.ts";
+import { textHash } from "../statistics/text_hash.ts";
 import type { SqlParameters } from "../values.ts";
 import { KEY_TABLES, type KeyTable, type KeyTableName, renameKeyTable } from "./key_table.ts";
 import { hashRequest } from "./request_hash.ts";
@@ -11,6 +12,8 @@ import { isOrdinary, type SqlSession } from "../sql_session.ts";
 
 /** A smaller difference between the two clocks is drift. */
 const JUMP_MS_MIN = 1_000;
+/** However often a database's session closes, the first key of each such period starts a cleanup. */
+const CLEANUP_PERIOD_MS = 600_000;
 /** One cleanup on the main thread removes at most this much. That is twice the keys that were added since the last one. */
 const INLINE_REMOVAL = { keys: 2 * LIMITS.idempotencyWritesPerRemoval, bytes: 64 * 1024 };
 
@@ -103,7 +106,7 @@ export class IdempotencyStore {
    */
   add(key: string, requestHash: Uint8Array, response: Uint8Array, tableName: KeyTableName | undefined): void {
     const { name } = this.#openTable(tableName);
-    const createdMs = this.#nextTime(name);
+    const createdMs = this.#nextTime(name, key);
     if (this.#writes % LIMITS.idempotencyWritesPerRemoval === 0) this.#removeExpired();
     this.#writes += 1;
     const add = `INSERT INTO ${name}(key, request_hash, answer, created_at_ms) VALUES (?, ?, ?, ?)`;
@@ -144,10 +147,10 @@ export class IdempotencyStore {
   }
 
   /** Returns the timestamp for a new key. Within a session, timestamps advance at least as fast as monotonic time. */
-  #nextTime(table: string): number {
+  #nextTime(table: string, key: string): number {
     const [atMs, wallMs] = [this.#clock.nowMs(), Math.floor(this.#clock.wallMs())];
     const expectedMs = this.#newest === undefined
-      ? this.#time(`SELECT ${nextKeyTime(table, "created_at_ms", "?1")}`, [wallMs]) ?? wallMs
+      ? this.#firstTime(table, key, wallMs)
       : this.#newest.createdMs + atMs - this.#newest.atMs;
     this.#newest = { table, createdMs: Math.max(wallMs, expectedMs), atMs };
     if (wallMs - expectedMs > JUMP_MS_MIN) {
@@ -155,6 +158,18 @@ export class IdempotencyStore {
       this.#jumps = { totalMs, lastMs: atMs };
     }
     return Math.floor(this.#newest.createdMs);
+  }
+
+  /** Returns the timestamp for a session's first key, and decides when the session first cleans up. */
+  #firstTime(table: string, key: string, wallMs: number): number {
+    const newestMs = this.#time(`SELECT max(created_at_ms) FROM ${table}`) ?? 0;
+    // The full expression takes longer to compile than a write takes, and matters only if a key is from the future.
+    if (newestMs > wallMs) {
+      return this.#time(`SELECT ${nextKeyTime(table, "created_at_ms", "?1")}`, [wallMs]) ?? wallMs;
+    }
+    // Start anywhere in the cycle, or a database whose session keeps closing would clean up on every write.
+    if (wallMs - newestMs <= wallMs % CLEANUP_PERIOD_MS) this.#writes = parseInt(textHash(key), 16);
+    return wallMs;
   }
 
   /** Returns how much older recent clock jumps have made the keys appear. */
@@ -206,7 +221,10 @@ export class IdempotencyStore {
   get tables(): readonly KeyTable[] {
     if (this.#tables.length > 0) return this.#tables;
     const { hidden, plain } = KEY_TABLES;
-    const exists = ({ name }: KeyTable) => this.#session.internal(FIND_TABLE, [name], () => true) === true;
+    const hasRow = (sql: string, ...values: string[]) => this.#session.internal(sql, values, () => true);
+    // The PRAGMA reads no schema page. It also finds views and other spellings, which a `sqlite_` name cannot have.
+    const exists = ({ name }: KeyTable) =>
+      hasRow(`PRAGMA main.table_info(${name})`) && (name === hidden.name || hasRow(FIND_TABLE, name));
     return this.#tables = [hidden, plain].filter(exists);
   }
 

@@ -339,6 +339,27 @@ Deno.test("keys expire after a fast clock was corrected, even if every write has
   assert.ok(!insertOnce(database, "first"));
 });
 
+Deno.test("a database whose session keeps closing deletes expired keys on some writes, and keeps up", async () => {
+  const count = 4 * LIMITS.idempotencyKeysPerRemoval;
+  const days = new KeyedDays(await openTable(), count);
+  days.pass(1);
+  const others = new KeyedDays(days.database, 1);
+  others.hours = 1;
+  others.pass(LIMITS.idempotencyKeyHours - 1);
+  const { database } = days;
+  const knownOld = () => Array.from({ length: count }, (_, n) => n).filter((n) => days.isKnown(0, n)).length;
+  const known: number[] = [];
+  for (let n = 1; n <= 48; n++) {
+    await database.reopenWriter();
+    insertOnce(database, `key ${n}`);
+    // A steady interval must not keep the cleanup from coming due.
+    database.clock.advance(1_600);
+    if (n === 1 || n === 8 || n === 48) known.push(knownOld() / LIMITS.idempotencyKeysPerRemoval);
+  }
+  assert.ok(known[0] === 3 && known[1]! >= 2 && known[2] === 0, `${known}`);
+  assert.ok(others.isKnown(1, 0));
+});
+
 Deno.test("expired keys are deleted in bounded batches", async () => {
   const count = LIMITS.idempotencyKeysPerRemoval + LIMITS.idempotencyWritesPerRemoval;
   const days = new KeyedDays(await openTable(), count);

@@ -87,6 +87,11 @@ interface Borrower {
 
 /** The part of the statement's share that can be borrowed. The rest is enough for most statements. */
 const LENT_FRACTION = 2 / 3;
+/**
+ * The part of the statement's share that garbage may use, and for how long after a collection. Optimized code and a
+ * full set of sessions leave almost none of the process's own share, so it would otherwise collect constantly.
+ */
+const GARBAGE = { fraction: 1 - LENT_FRACTION, bytesMax: 24 * MIB, msMax: 1_000 };
 /** A measurement takes about 35 µs, and a process cannot grow by more than a few MiB in this time. */
 const MEASURE_EVERY_MS = 2;
 /** A cleanup must get below this fraction of the limit. Otherwise, the next one could be due almost immediately. */
@@ -111,6 +116,8 @@ export class MemoryKeeper {
   #measuredMs: Milliseconds = -Infinity;
   #collectedMs: Milliseconds = -Infinity;
   #hasGivenUp = false;
+  /** Whether garbage occupies a part of the statement's share. */
+  #hasGarbage = false;
 
   constructor(memory: ProcessMemory, keptBytesMax: number, statementBytes = 0) {
     this.#statementBytes = statementBytes;
@@ -134,11 +141,11 @@ export class MemoryKeeper {
   check(nowMs: Milliseconds): void {
     if (nowMs - this.#checkedMs < MEASURE_EVERY_MS) return;
     this.#checkedMs = nowMs;
-    if (this.#lentBytes === 0 || this.#memory.grownBytes() <= this.#keptBytesMax + this.#statementBytes) {
-      return;
-    }
+    const isOver = (): boolean => this.#memory.grownBytes() > this.#keptBytesMax + this.#statementBytes;
+    if (this.#hasGarbage && isOver()) this.#collect();
+    if (this.#lentBytes === 0 || !isOver()) return;
     this.#borrower?.clear();
-    this.#memory.collectGarbage();
+    this.#collect();
   }
 
   /**
@@ -148,17 +155,26 @@ export class MemoryKeeper {
   trim(nowMs: Milliseconds, closeSessions: () => void): boolean {
     if (nowMs - this.#measuredMs < MEASURE_EVERY_MS) return false;
     this.#measuredMs = nowMs;
-    if (this.#hasGivenUp || this.#keptBytes() <= this.#keptBytesMax) return false;
-    const isRare = nowMs - this.#collectedMs >= RARE_COLLECTION_MS;
+    const excessBytes = this.#keptBytes() - this.#keptBytesMax;
+    this.#hasGarbage = excessBytes > 0;
+    if (this.#hasGivenUp || !this.#hasGarbage) return false;
+    const sinceMs = nowMs - this.#collectedMs;
+    const lentBytes = Math.min(this.#statementBytes * GARBAGE.fraction, GARBAGE.bytesMax);
+    if (excessBytes <= lentBytes && sinceMs < GARBAGE.msMax) return false;
     this.#collectedMs = nowMs;
-    if (this.#collect(isRare ? 1 : CLEAN_FRACTION)) return false;
+    if (this.#collectTo(sinceMs >= RARE_COLLECTION_MS ? 1 : CLEAN_FRACTION)) return false;
     closeSessions();
-    return this.#hasGivenUp = !this.#collect(CLEAN_FRACTION);
+    return this.#hasGivenUp = !this.#collectTo(CLEAN_FRACTION);
+  }
+
+  #collect(): void {
+    this.#hasGarbage = false;
+    this.#memory.collectGarbage();
   }
 
   /** @returns whether the process is now within this fraction of its limit */
-  #collect(fraction: number): boolean {
-    this.#memory.collectGarbage();
+  #collectTo(fraction: number): boolean {
+    this.#collect();
     return this.#keptBytes() <= this.#keptBytesMax * fraction;
   }
 

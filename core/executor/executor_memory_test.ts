@@ -59,6 +59,38 @@ Deno.test("MemoryKeeper keeps a process that is just within its limit, unless it
   deepStrictEqual(stepsAt([0, 500, 550]), ["close", "replace"]);
 });
 
+Deno.test("MemoryKeeper lends garbage a third of the statement's share, for a second after each collection", () => {
+  const held = { garbage: 0, live: 90 };
+  const memory = {
+    grownBytes: () => held.garbage + held.live,
+    collectGarbage: () => void (held.garbage = 0),
+  };
+  const keeper = new MemoryKeeper(memory, 100, 90);
+  const left = (nowMs: number, garbage: number): number => {
+    held.garbage = garbage;
+    strictEqual(keeper.trim(nowMs, () => held.live = 0), false);
+    return held.garbage;
+  };
+  deepStrictEqual([left(0, 11), left(200, 40), left(400, 41), left(1_390, 11), left(1_400, 11)], [
+    0,
+    40,
+    0,
+    11,
+    0,
+  ]);
+  // A statement takes its share back.
+  left(1_500, 40);
+  for (const [statementBytes, garbage] of [[60, 40], [61, 0]] as const) {
+    held.live = 90 + statementBytes;
+    keeper.check(1_500 + 10 * statementBytes);
+    strictEqual(held.garbage, garbage);
+  }
+  // Memory that a collection does not free gets no loan.
+  held.live = 101;
+  left(3_000, 0);
+  strictEqual(held.live, 0);
+});
+
 Deno.test("MemoryKeeper lets vector copies use the statement's share until a statement needs it", () => {
   const copies = { memoryBytes: 200, clear: () => void (copies.memoryBytes = 0) };
   let otherBytes = 100;

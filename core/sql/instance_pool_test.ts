@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { codeOf, errorOf, job, queryJson, SqlDatabase } from "../../tests/support/sql_database.ts";
+import { encodePages } from "../pages/entry_body.ts";
 import type { AddedFunctions } from "./engine.ts";
 import {
   INSTANCE_BYTES,
@@ -217,6 +218,23 @@ Deno.test("sessions that fit in the pool never swap, and busy sessions displace 
   const busy = all.slice(10, 13);
   assert.ok(swapsOf(busy) > 0);
   assert.deepEqual([swapsOf(busy), pool.built.size], [0, 4]);
+});
+
+Deno.test("a closed session frees its image and its WAL, and cannot be used", async () => {
+  const pool = new WatchedPool(1);
+  const database = await withTable({ pool });
+  const { writer } = database;
+  const { pages, pageCount } = writer.runBatch([job("INSERT INTO t VALUES (1)")], 99);
+  const images: Uint8Array[] = [];
+  const save = pool.last.save.bind(pool.last);
+  pool.last.save = (reused) => images[images.push(save(reused)) - 1]!;
+  await withTable({ pool });
+  assert.ok(images[0]!.length > 0);
+  writer.close();
+  assert.deepEqual([images[0]!.length, pages.map(({ bytes }) => bytes.length)], [0, [0]]);
+  const options = { databaseId: 1, pageSize: 4096, pageCount, entryBytesMax: MIB, wallMs: 0 };
+  assert.throws(() => encodePages(pages, options), /has 0 bytes/);
+  assert.throws(() => writer.runBatch([], 100), /closed/);
 });
 
 Deno.test("a writer keeps its WAL within its share", async () => {

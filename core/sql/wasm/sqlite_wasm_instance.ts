@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { freeBytes } from "../../base/resources/free_bytes.ts";
 import { type EngineHost, type EngineMemory, type EngineModule, ResultCode } from "../engine.ts";
 import { INSTANCE_BYTES, type InstancePool, SWAPPED_HEAP_BYTES_MAX } from "../instance_pool.ts";
 import { compileCollationKernel } from "./collation_kernel.ts";
@@ -90,8 +91,13 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
   }
 
   leave(runtime: SqliteWasmRuntime): void {
-    this.#image = runtime.save(this.#image);
+    this.#replaceImage(runtime.save(this.#image));
     this.#runtime = undefined;
+  }
+
+  #replaceImage(image: Uint8Array | undefined): void {
+    if (this.#image !== undefined && this.#image !== image) freeBytes(this.#image);
+    this.#image = image;
   }
 
   get memoryBytes(): number {
@@ -113,7 +119,8 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
   end(isIntact: boolean): void {
     const runtime = this.#runtime;
     this.#hasEnded = true;
-    this.#runtime = this.#image = undefined;
+    this.#runtime = undefined;
+    this.#replaceImage(undefined);
     if (runtime === undefined) return;
     if (isIntact && runtime.isReusable) runtime.release();
     else this.#pool?.remove(runtime);

@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import type { PageNumber } from "../../base/ids.ts";
+import { freeBytes } from "../../base/resources/free_bytes.ts";
 import type { EngineFile } from "../engine.ts";
 import type { SpillSpace } from "../spill_space.ts";
 import { TemporarySpace } from "../temporary_file.ts";
@@ -9,6 +10,7 @@ const WAL_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 /** 32 KiB with 4 KiB pages. Every open writer holds at least one chunk, and there may be thousands. */
 const FRAMES_PER_CHUNK = 8;
+const CLOSED = "The WAL of a closed session was used";
 
 export interface PageImage {
   readonly pageNumber: PageNumber;
@@ -62,6 +64,7 @@ export class WalMemory implements EngineFile {
   #pageCountMin: number;
   #commits = 0;
   #tail: WalTail | undefined;
+  #isFreed = false;
 
   /** If undefined, no further transaction spills. */
   spill: WalSpill | undefined;
@@ -125,6 +128,7 @@ export class WalMemory implements EngineFile {
   }
 
   read(into: Uint8Array, offset: number): number {
+    assert(!this.#isFreed, CLOSED);
     const end = Math.min(offset + into.length, this.#size);
     if (end <= offset) return 0;
     if (offset < WAL_HEADER_BYTES) {
@@ -142,6 +146,7 @@ export class WalMemory implements EngineFile {
   }
 
   write(bytes: Uint8Array, offset: number): boolean {
+    assert(!this.#isFreed, CLOSED);
     if (offset < WAL_HEADER_BYTES) {
       this.#header.set(bytes, offset);
     } else {
@@ -265,6 +270,7 @@ export class WalMemory implements EngineFile {
    * are not copied, and are valid only until the connection is used again.
    */
   takePages(): PageImage[] {
+    assert(!this.#isFreed, CLOSED);
     const newest = new Map<PageNumber, Uint8Array>();
     for (let frame = this.#committedFrames - 1; frame >= this.#deliveredFrames; frame -= 1) {
       const [chunk, start] = this.#locate(WAL_HEADER_BYTES + frame * this.#frameBytes, this.#frameBytes);
@@ -341,6 +347,12 @@ export class WalMemory implements EngineFile {
   close(): void {
     this.#tail?.file.close();
     this.#tail = undefined;
+  }
+
+  /** Frees the frames when the session closes. The pages from `takePages` are then empty, which `writeFrame` rejects. */
+  free(): void {
+    this.#isFreed = true;
+    this.#chunks.splice(0).forEach(freeBytes);
   }
 }
 

@@ -112,6 +112,15 @@ Deno.test("the WAL is never emptied before its frames are delivered", () => {
   assert.throws(() => wal.truncate(0), /before its frames are delivered/);
 });
 
+Deno.test("a freed WAL fails an assertion instead of returning empty pages", () => {
+  const wal = new WalMemory(512, 1, 4096, 0);
+  wal.free();
+  const bytes = new Uint8Array(32);
+  for (const use of [() => wal.read(bytes, 0), () => wal.write(bytes, 0), () => wal.takePages()]) {
+    assert.throws(use, /closed session/);
+  }
+});
+
 Deno.test("a frame's page may precede its header, as in SQLite 3.55, also where a transaction starts to spill", () => {
   const wal = new WalMemory(PAGE, 1, 10_000 * PAGE, 0);
   const limits = { spillAfterBytes: 2 * PAGE, transactionBytesMax: 100 * PAGE } as never;

@@ -600,6 +600,7 @@ export class WriterSession {
   close(): void {
     this.#statements.procedures.close();
     this.#session.close();
+    this.#files.wal.free();
   }
 }
 

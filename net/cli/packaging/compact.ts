@@ -2,7 +2,7 @@
  * Shrinks a bundle. Every process keeps two copies of its source text, and V8's copy doubles in size if a single
  * character is outside Latin-1.
  */
-import { type Token, tokenizer, tokTypes } from "acorn";
+import { parse, type Token, tokTypes } from "acorn";
 
 /** The bundler's comment above each module, such as `// core/raft/raft.ts`, and license notices. */
 const KEPT_COMMENT = /^\/\/ \S+\.(?:[cm]?js|tsx?|json)$|^\/\*!|@license/;
@@ -29,9 +29,11 @@ export function compact(source: string): string {
     const text = source.slice(start, end);
     if (KEPT_COMMENT.test(text)) add({ start, end }, inAscii(text));
   };
-  for (const token of tokenizer(source, { ecmaVersion: "latest", sourceType: "module", onComment })) {
-    add(token, inAscii(source.slice(token.start, token.end), token));
-  }
+  const onToken = (token: Token): void => {
+    if (token.type !== tokTypes.eof) add(token, inAscii(source.slice(token.start, token.end), token));
+  };
+  // Only the parser can always distinguish a regular expression from a division.
+  parse(source, { ecmaVersion: "latest", sourceType: "module", onComment, onToken });
   return parts.join("");
 }
 

@@ -9,6 +9,7 @@ const EXPRESSIONS = [
   "[typeof a, a in [], a /* comment */ in [], void 0, (() => { return\n a })(), (() => { return /*\n*/ a })()]",
   "new class { static #x = 1; get #y() { return 2 } z = #y in this && this.#y }().z",
   "[' two  spaces // text', `  a\n   ${ a }  /* b */ ${ `${ b } ` }`, / +\\/ /.source]",
+  "[await /a: b/.test('a: b'), { await: a }.await / 2 / b, (function* () { yield /a: b/.source })().next()]",
   "['ß😀', '\\ß', '\\\\ß', (é => é)(3), { 'ü': 1, ö: 2 }]",
   "[/^[^\\0-\\x7fй]$/, /^[😀-😎]$/u, /^😀+$/u, /^\\ß$/, /^\\\\ß$/].map((pattern) => " +
   "['й', 'ß', '\\\\ß', '😃', '😀😀'].map((text) => pattern.test(text)))",

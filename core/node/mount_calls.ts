@@ -28,14 +28,16 @@ export function mountCalls(member: NodeRuntime): Mounts & MountAdmin {
   return {
     acquireMount: (request, timeoutMs) =>
       atLeader(request.directory ? "mount_acquire_directory" : "mount_acquire", request, timeoutMs),
-    renewMount: async (owner, timeoutMs, report) =>
-      void await atLeader("mount_renew", { owner, ...report && { report } }, timeoutMs),
-    recordMount: async (owner, record, timeoutMs) =>
-      void await atLeader("mount_record", { owner, record }, timeoutMs),
-    accessMount: (owner, database, access, timeoutMs) =>
-      atLeader("mount_access", { owner, database, ...access && { access } }, timeoutMs),
-    releaseMount: async (owner, timeoutMs) => void await atLeader("mount_release", { owner }, timeoutMs),
-    fenceMount: (owner, database, timeoutMs) => atLeader("mount_fence", { owner, database }, timeoutMs),
+    renewMount: async (owner, timeoutMs, report, checked) =>
+      void await atLeader("mount_renew", { owner, ...report && { report }, ...checked }, timeoutMs),
+    recordMount: async (owner, record, timeoutMs, checked) =>
+      void await atLeader("mount_record", { owner, record, ...checked }, timeoutMs),
+    accessMount: (owner, database, access, timeoutMs, checked) =>
+      atLeader("mount_access", { owner, database, ...access && { access }, ...checked }, timeoutMs),
+    releaseMount: async (owner, timeoutMs, checked) =>
+      void await atLeader("mount_release", { owner, ...checked }, timeoutMs),
+    fenceMount: (owner, database, timeoutMs, checked) =>
+      atLeader("mount_fence", { owner, database, ...checked }, timeoutMs),
     readMount: (request, timeoutMs) => atLeader("mount_read", request, timeoutMs),
     async commitMount(part, timeoutMs) {
       const startMs = clock.nowMs();

@@ -19,12 +19,22 @@ export interface Mounts {
    * made. A later success proves nothing, because a new leader may respond before it knows the owners.
    * @param report replaces the owner's earlier report
    */
-  renewMount(owner: string, timeoutMs: Milliseconds, report?: MountReport): Promise<void>;
+  renewMount(
+    owner: string,
+    timeoutMs: Milliseconds,
+    report?: MountReport,
+    checked?: WithCredential,
+  ): Promise<void>;
   /**
    * Durably records that the owner's databases belong together, and replaces their earlier record. It writes nothing
    * if the record is unchanged. The record must name exactly the owner's databases.
    */
-  recordMount(owner: string, record: MountRecord, timeoutMs: Milliseconds): Promise<void>;
+  recordMount(
+    owner: string,
+    record: MountRecord,
+    timeoutMs: Milliseconds,
+    checked?: WithCredential,
+  ): Promise<void>;
   /**
    * Returns how a named database's file last appeared on an owner, or null if that is unknown.
    * @param access is stored first. Its mode is then the mode of the file on every later owner.
@@ -34,14 +44,20 @@ export interface Mounts {
     database: string,
     access: FileAccess | undefined,
     timeoutMs: Milliseconds,
+    checked?: WithCredential,
   ): Promise<FileAccess | null>;
   /** Ends the lease, so that a standby can start immediately. */
-  releaseMount(owner: string, timeoutMs: Milliseconds): Promise<void>;
+  releaseMount(owner: string, timeoutMs: Milliseconds, checked?: WithCredential): Promise<void>;
   /**
    * Returns the database's state and a new fence. Every commit with an earlier fence is either part of that
    * state or will never take effect.
    */
-  fenceMount(owner: string, database: string, timeoutMs: Milliseconds): Promise<MountedState>;
+  fenceMount(
+    owner: string,
+    database: string,
+    timeoutMs: Milliseconds,
+    checked?: WithCredential,
+  ): Promise<MountedState>;
   /** Returns consecutive pages, byte for byte as they were committed. */
   readMount(request: MountRead, timeoutMs: Milliseconds): Promise<Uint8Array>;
   /**

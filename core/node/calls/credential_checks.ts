@@ -41,6 +41,7 @@ const STRATEGIES: Readonly<Record<keyof PeerHandlers, Strategy>> = {
     "mount_read",
     "mount_commit",
   ]),
+  ...each("first", ["mount_renew", "mount_release", "mount_fence", "mount_record", "mount_access"]),
   query: "afterward",
   transaction: "handler",
   // The calling node has confirmed the credential with a quorum.
@@ -66,14 +67,7 @@ const STRATEGIES: Readonly<Record<keyof PeerHandlers, Strategy>> = {
     "fleet_moved",
     "fleet_describe_moved",
   ]),
-  ...each("never", [
-    "mount_renew",
-    "mount_release",
-    "mount_fence",
-    "mount_record",
-    "mount_access",
-    "mount_list",
-  ]),
+  mount_list: "never",
   // No client makes these calls.
   ...each("never", ["who", "join", "introduce", "set_addresses", "standing", "health", "free_bytes"]),
   ...each("never", ["log_mark", "log_entry", "page", "fork_suspected", "archive", "fleet_report"]),

@@ -3,6 +3,7 @@ import { parseCall } from "../../../core/sql_text/call_statement.ts";
 import { hasDqliteSetting, type SqlWithOptions } from "../../../core/sql_text/statement_options.ts";
 import { andThen } from "../../../core/base/async/maybe_promise.ts";
 import type { Caller } from "../../../core/base/caller.ts";
+import type { WithCredential } from "../../../core/base/checked_credential.ts";
 import { fromErrorRecord, NodeError, toErrorRecord } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { replacing } from "../../../core/base/replacing.ts";
@@ -248,6 +249,16 @@ const OVERRIDES: {
     return node.rollback(name, "database" in target ? options : { ...options, target: client.limit(target) });
   },
   acquireMount: (client, request, timeoutMs) => client.node.acquireMount(client.forMount(request), timeoutMs),
+  renewMount: (client, owner, timeoutMs, report) =>
+    client.node.renewMount(owner, timeoutMs, report, client.forLease(owner)),
+  recordMount: (client, owner, record, timeoutMs) =>
+    client.node.recordMount(owner, record, timeoutMs, client.forLease(owner)),
+  accessMount: (client, owner, database, access, timeoutMs) =>
+    client.node.accessMount(owner, database, access, timeoutMs, client.forLease(owner)),
+  releaseMount: (client, owner, timeoutMs) =>
+    client.node.releaseMount(owner, timeoutMs, client.forLease(owner)),
+  fenceMount: (client, owner, database, timeoutMs) =>
+    client.node.fenceMount(owner, database, timeoutMs, client.forLease(owner)),
   readMount: (client, request, timeoutMs) => client.node.readMount(client.forMount(request), timeoutMs),
   commitMount: (client, part, timeoutMs) => client.node.commitMount(client.forMount(part), timeoutMs),
   async openPageWriter({ node, checkToken }, name, options) {
@@ -396,6 +407,11 @@ class GrantedCaller {
   forMount<Request extends Exclude<MountSubject, string>>(request: Request): Request {
     const credential = this.stored?.forLeader("schema", ...mountedBy(request));
     return credential === undefined ? request : { ...request, credential };
+  }
+
+  forLease(owner: string): WithCredential {
+    const credential = this.stored?.forLeader("schema", ...mountedBy(owner));
+    return credential === undefined ? {} : { credential };
   }
 
   #run(name: keyof NodeService, given: readonly unknown[]): unknown {

@@ -32,7 +32,7 @@ type ResultOf<K extends keyof NodeService> = NodeService[K] extends (...given: n
  * - `afterward`: the node catches up for the call, and then checks its own copy again. The function releases a result
  * that the client must not receive.
  * - `local`: only the node's own copy counts. This suits only a status, a call that must work without a quorum, and a
- * call that continues a checked one, such as a mount's call with its lease.
+ * call that continues a checked one.
  */
 type Revocation<K extends keyof NodeService> =
   | "first"
@@ -115,16 +115,16 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   // Writing raw pages can change anything, including the schema.
   openPageWriter: { need: "schema", revocation: { afterward: (writer) => writer.close() } },
   acquireMount: { need: "mount", revocation: "leader" },
-  renewMount: { need: "mount", revocation: "local" },
-  recordMount: { need: "mount", revocation: "local" },
-  accessMount: { need: "mount", revocation: "local" },
-  releaseMount: { need: "mount", revocation: "local" },
-  fenceMount: { need: "mount", revocation: "local" },
+  renewMount: { need: "mount", revocation: "leader" },
+  recordMount: { need: "mount", revocation: "leader" },
+  accessMount: { need: "mount", revocation: "leader" },
+  releaseMount: { need: "mount", revocation: "leader" },
+  fenceMount: { need: "mount", revocation: "leader" },
   readMount: { need: "mount", revocation: "leader" },
   commitMount: { need: "mount", revocation: "leader" },
   clearMark: { need: ["admin", "unmark a database"], revocation: "first" },
   metrics: { need: ["monitor", "read the metrics"], revocation: "local" },
-  checkpoint: { need: ["admin", "run a checkpoint"], revocation: "local" },
+  checkpoint: { need: ["admin", "run a checkpoint"], revocation: "first" },
   addMember: { need: ["admin", "add a member"], revocation: "first" },
   removeMember: { need: ["admin", "remove a member"], revocation: "first" },
   changeMember: { need: ["admin", "change a member"], revocation: "first" },

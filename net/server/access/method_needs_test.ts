@@ -37,7 +37,7 @@ Deno.test("only the listed methods need more than read permission and rely on th
     typeof need === "string" && /^(token|name|state|read)$/.test(need);
   deepStrictEqual(
     RULES.filter(([, rule]) => rule.revocation === "local" && !isRead(rule)).map(([name]) => name).join(" "),
-    "cancel renewMount recordMount accessMount releaseMount fenceMount metrics checkpoint forward handleForwarded",
+    "cancel metrics forward handleForwarded",
   );
 });
 

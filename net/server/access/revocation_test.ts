@@ -13,12 +13,12 @@ const INSERT = { sql: "INSERT INTO t VALUES (1)", parameters: [] };
 const WRITE = { ...OPTIONS, database: "shop", kind: "execute", statements: [INSERT] } as const;
 const ID = "app@%";
 
-const keep = (tokens: Tokens, right: Right | undefined, id = ID): Promise<void> => {
+const keep = (tokens: Tokens, right: Right | undefined, id = ID, isAdmin = false): Promise<void> => {
   const grants = right === undefined ? [] : [{ database: "shop", right }];
   return tokens.keepAccount({
     id,
     digest: new Uint8Array(32),
-    role: "client",
+    role: isAdmin ? "admin" : "client",
     grants,
     note: "",
     expiresMs: undefined,
@@ -57,7 +57,11 @@ const WRITES: Record<string, Request> = {
 };
 
 /** Returns the outcome of each request on a follower that lacks `change`, and the number of rows afterward. */
-async function outcomesAfter(change: (tokens: Tokens) => Promise<void>): Promise<[string[], number]> {
+async function outcomesAfter(
+  change: (tokens: Tokens) => Promise<void>,
+  requests: readonly Request[] = Object.values({ ...READS, ...WRITES }),
+  isAdmin = false,
+): Promise<[string[], number]> {
   const cluster = await NodeCluster.start(3);
   const accesses = cluster.members.map(({ node }) => openAccess(node, cluster.network.clock, "admin"));
   const leaderAt = cluster.members.indexOf(cluster.leader!);
@@ -65,8 +69,8 @@ async function outcomesAfter(change: (tokens: Tokens) => Promise<void>): Promise
   const follower = cluster.members[(leaderAt + 1) % 3]!.node.member;
   await cluster.finish(cluster.write(1, "CREATE TABLE t (a)", { database: "shop" }));
   const outcomes: string[] = [];
-  for (const prepare of Object.values({ ...READS, ...WRITES })) {
-    await cluster.finish(keep(tokens, "schema"));
+  for (const prepare of requests) {
+    await cluster.finish(keep(tokens, "schema", ID, isAdmin));
     await cluster.advance(200);
     const { principal } = (await cluster.finish(Promise.resolve(access.secretsOf(ID))))!;
     const send = await cluster.finish(prepare(access.nodeFor(principal)));
@@ -109,6 +113,26 @@ Deno.test("a lagging node rejects exactly the requests that need a dropped grant
     0,
   ]);
   deepStrictEqual(await outcomesAfter((tokens) => keep(tokens, "read")), [expected("ok", "forbidden"), 0]);
+});
+
+Deno.test("a lagging node changes no schema for an account that may now only write", async () => {
+  const drop = { sql: "DROP TABLE t", parameters: [] };
+  const requests = [WRITES.write!, alone((node) => node.write({ ...WRITE, statements: [drop] }))];
+  deepStrictEqual(await outcomesAfter((tokens) => keep(tokens, "write"), requests), [["ok", "forbidden"], 1]);
+});
+
+Deno.test("a lagging node neither runs a checkpoint nor serves a lease for a revoked token", async () => {
+  const owner = "1.a:shop";
+  const requests = [
+    alone((node) => node.checkpoint("shop", "full", 20_000)),
+    alone((node) => node.renewMount(owner, 20_000)),
+    alone((node) => node.recordMount(owner, {} as never, 20_000)),
+    alone((node) => node.accessMount(owner, "shop", undefined, 20_000)),
+    alone((node) => node.fenceMount(owner, "shop", 20_000)),
+    alone((node) => node.releaseMount(owner, 20_000)),
+  ];
+  const [outcomes] = await outcomesAfter((tokens) => tokens.revoke(ID), requests, true);
+  deepStrictEqual(outcomes, requests.map(() => "unauthorized"));
 });
 
 Deno.test("a change to another token rejects nothing on a lagging node", async () => {

@@ -38,6 +38,8 @@ export interface S3Request {
   readonly omitsMd5?: boolean;
   /** Error statuses that are returned to the caller instead of thrown. */
   readonly accepts?: readonly number[];
+  /** The XML element that confirms success. A store sends status 200 before a slow request ends, and may then abort it. */
+  readonly confirmedBy?: string;
 }
 
 export type S3Response = WholeResponse;
@@ -137,7 +139,12 @@ export class S3Requests {
     const code = error?.code ?? "";
     // A proxy's own 404 page does not mean that the object is absent.
     const isExpected = request.accepts?.includes(status) && (status !== 404 || ABSENT_CODES.has(code));
-    if (status < 300 && error === undefined || isExpected) return result;
+    if (isExpected) return result;
+    if (status < 300 && error === undefined) {
+      const { confirmedBy } = request;
+      if (confirmedBy === undefined || decoder.decode(body).includes(confirmedBy)) return result;
+      return { reason: `the store returned ${status} without ${confirmedBy}`, isTransient: true };
+    }
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
     if (status !== 403 && region !== undefined && REGION.test(region) && region !== signedRegion) {
       this.#region = region;

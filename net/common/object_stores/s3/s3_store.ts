@@ -194,13 +194,18 @@ export class S3Store implements ObjectStore {
         query,
         headers: { ...NEW_ONLY, ...this.#encryption.upload },
         body,
-        accepts: [404, 412],
+        // After a 409, Amazon S3 requires a new upload, which the caller's next attempt starts.
+        accepts: [404, 409, 412],
+        confirmedBy: "CompleteMultipartUploadResult",
       });
+      isDone = ended.status < 300 || ended.status === 404;
+      if (ended.status < 300 || ended.status === 412) return isDone;
       // A 404 can mean that an earlier attempt completed the upload but its response was lost.
-      isDone = ended.status !== 412;
-      if (ended.status !== 404) return isDone;
       if (await this.get(name, { last: 1 }) !== undefined) return false;
-      throw archiveFailed(`write ${name} to ${this.name}`, "the store discarded the multipart upload");
+      const reason = isDone
+        ? "the store discarded the multipart upload"
+        : "another request changed the object";
+      throw archiveFailed(`write ${name} to ${this.name}`, reason);
     } finally {
       // Abort an unfinished upload. Its parts do not appear in object listings, but they still incur storage
       // charges.

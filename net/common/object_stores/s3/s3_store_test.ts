@@ -152,6 +152,33 @@ Deno.test("S3Store detects an error sent with status 200 and aborts the upload",
   assert.deepEqual([last?.method, last?.path], ["DELETE", "/a/shop/0009/1.ltx?uploadId=1"]);
 });
 
+const COMPLETED = "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>";
+
+/** Returns the outcome of a multipart upload, and its requests after the last part. */
+async function completeWith(...responses: Response[]): Promise<[unknown, string]> {
+  await using fixture = scripted(({ method, path }) => {
+    if (path.endsWith("?uploads=")) return new Response("<UploadId>1</UploadId>");
+    if (method === "GET") return rejection(404, "NoSuchKey");
+    return method === "POST" && responses.shift() || new Response(null, { headers: { etag: "tag" } });
+  });
+  const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
+  const outcome = await fixture.store.put("shop/0009/1.ltx", large, TIME_MS).catch(({ message }) => message);
+  const methods = fixture.asked.map(({ method }) => method);
+  return [outcome, methods.slice(methods.lastIndexOf("PUT") + 1).join(" ")];
+}
+
+Deno.test("S3Store counts a multipart upload as stored only if the store confirms it", async () => {
+  const aborted = [new Response('<?xml version="1.0"?>\n'), new Response("")];
+  const slow = new Response(" ".repeat(100_000) + COMPLETED);
+  assert.deepEqual(await completeWith(...aborted, slow), [true, "POST POST POST"]);
+  assert.match((await completeWith()).join(), /200 without CompleteMultipartUploadResult.*POST DELETE$/);
+});
+
+Deno.test("S3Store abandons a multipart upload after a conflict", async () => {
+  const responses = [rejection(409, "ConditionalRequestConflict"), new Response(COMPLETED)];
+  assert.match((await completeWith(...responses)).join(), /another request changed .*,POST GET DELETE$/);
+});
+
 Deno.test("S3Store retries a request that times out", async () => {
   const clock = new InstantClock();
   await using fixture = scripted((_, count) => {
@@ -251,7 +278,7 @@ Deno.test("S3Store signs each multipart request with the start time of the previ
   const clock = new InstantClock();
   await using fixture = scripted(({ method, path }) => {
     if (method !== "GET") clock.wall += 600_000;
-    return new Response(path.endsWith("?uploads=") ? "<UploadId>1</UploadId>" : "");
+    return new Response(path.endsWith("?uploads=") ? "<UploadId>1</UploadId>" : COMPLETED);
   }, clock);
   const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
   await fixture.store.put("shop/0009/1.ltx", large, TIME_MS);
@@ -268,7 +295,7 @@ Deno.test("S3Store aborts its own stale multipart uploads once a day", async () 
     }</Initiated></Upload>`;
   const uploads = upload("old", own, 8) + upload("running", own, 1) + upload("foreign", "a/film.mp4", 8);
   await using fixture = scripted(({ method }) =>
-    new Response(method === "GET" ? uploads : "<UploadId>1</UploadId>")
+    new Response(method === "GET" ? uploads : `<UploadId>1</UploadId>${COMPLETED}`)
   );
   const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
   for (const name of ["shop/0009/1.ltx", "shop/0009/2.ltx"]) await fixture.store.put(name, large, TIME_MS);

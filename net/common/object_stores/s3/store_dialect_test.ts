@@ -38,7 +38,7 @@ const rejection = (status: number, code: string) =>
 Deno.test("S3Store sends the checksum that Object Lock requires with every object and part", async () => {
   let writes = 0;
   await using fixture = mock(({ method, headers }, body) => {
-    if (method !== "PUT") return new Response("<UploadId>1</UploadId>");
+    if (method !== "PUT") return new Response("<UploadId>1</UploadId><CompleteMultipartUploadResult/>");
     writes++;
     const isValid = headers.get("content-md5") === createHash("md5").update(body).digest("base64");
     return isValid ? new Response() : rejection(400, "InvalidRequest");
@@ -65,6 +65,7 @@ Deno.test("S3Store waits for a multipart upload to complete while the store send
       await restarted.promise.finally(() => clearTimeout(hang));
       clock.advance(LIMITS.archiveAnswerMsMax - 1);
     }
+    yield new TextEncoder().encode("<CompleteMultipartUploadResult/>");
   }
   assert.deepEqual([await fixture.open().put("a", LARGE, 0), ticks], [true, 10]);
 });

@@ -14,18 +14,26 @@ import {
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
 import { warningOfStoredCall } from "../../core/sql/everyday/schema_calls.ts";
+import { LIMITS } from "../../core/base/limits.ts";
+import { startOfStatement } from "../../core/sql_text/sql_tokens.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
 import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";
+import { divideStatement, PART_BYTES_MAX } from "./scripts/divide_statement.ts";
 import { atStatement } from "./scripts/script_requests.ts";
 import { SCRIPT_RULES } from "./scripts/script_rules.ts";
 import { ScriptConnection, ScriptRunner } from "./scripts/script_runner.ts";
-import { ScriptFailure, type ScriptStatement, toScriptStatement } from "./scripts/script_statement.ts";
+import {
+  requestBytesOf,
+  ScriptFailure,
+  type ScriptStatement,
+  toScriptStatement,
+} from "./scripts/script_statement.ts";
 import { type DateFormat, withStoredDates } from "./values/dates.ts";
 import type { MigrateOptions } from "./values/row_types.ts";
-import { invalidArgument, isWalraftError, WalraftError } from "./walraft_error.ts";
+import { invalidArgument, isWalraftError, WalraftError, withMessage } from "./walraft_error.ts";
 
 /** A statement, a script or an array of these. Each migration is applied atomically. */
 export type Migration = MigrationStatement | readonly MigrationStatement[];
@@ -39,6 +47,10 @@ interface Step {
   /** The migration's full text, as stored in `applied_migration`. */
   readonly text: string;
 }
+
+const TOO_LONG =
+  `Cannot run the statement: it is longer than ${LIMITS.statementBytesMax} bytes, and only an INSERT ` +
+  "with plain VALUES is split automatically; split it into shorter statements";
 
 type OnWarning = (warning: string, migration: number) => void;
 
@@ -127,12 +139,13 @@ export async function runMigration(
   runner.settings.timeoutMs = timeoutMs;
   const call = { ...options, timeoutMs: LONGEST_MS };
   const recording = record === undefined ? undefined : script[statements.indexOf(record)];
+  const parts = script.map(partsOf);
   let current: ScriptStatement | undefined;
   try {
-    for (current of script) {
-      await runner.run(current, call);
-      if (current.text !== ADD_MIGRATION && current !== recording) continue;
-      const resets = current !== recording && script.some(({ text }) => callsCounter(text));
+    for (const [at, statement] of script.entries()) {
+      for (current of parts[at]!) await runner.run(current, call);
+      if (statement.text !== ADD_MIGRATION && statement !== recording) continue;
+      const resets = statement !== recording && script.some(({ text }) => callsCounter(text));
       // `total_changes()` must omit the history row, and the row that the reset inserts and deletes.
       runner.connection.lastWrite.totalOffset = resets ? -3 : -1;
       if (!resets) continue;
@@ -143,9 +156,24 @@ export async function runMigration(
     const { cause, statement } = error instanceof ScriptFailure
       ? error
       : { cause: error, statement: current };
-    const at = script.indexOf(statement);
-    throw at < 0 ? cause : atStatement(cause, at, `Statement ${at + 1} of ${script.length}: `);
+    const long = isWalraftError(cause, "bad_request") ? parts.findIndex((each) => each.some(isTooLong)) : -1;
+    const at = long >= 0 ? long : parts.findIndex((each) => each.includes(statement));
+    const reason = long >= 0 ? withMessage(cause as WalraftError, TOO_LONG) : cause;
+    throw at < 0 ? cause : atStatement(reason, at, `Statement ${at + 1} of ${script.length}: `);
   }
+}
+
+function isTooLong({ text }: ScriptStatement): boolean {
+  return requestBytesOf({ sql: text }) > LIMITS.statementBytesMax;
+}
+
+/** Splits a statement that no node would accept, as `load` does. */
+function partsOf(statement: ScriptStatement): ScriptStatement[] {
+  if (Object.keys(statement.params ?? []).length > 0 || !isTooLong(statement)) return [statement];
+  const { text } = statement;
+  return divideStatement(text.slice(startOfStatement(text)), PART_BYTES_MAX).map((part, at, { length }) => (
+    { ...statement, text: part.sql, params: part.params, continues: at < length - 1 }
+  ));
 }
 
 /**

@@ -32,3 +32,17 @@ Deno.test("a node's batch rejects savepoints with the code that the script runne
   ClientCluster.with(1, "CREATE TABLE t (a)", async ({ db }) => {
     await rejects(db.batch(["SAVEPOINT s", "ROLLBACK TO s"]), { code: "statement_refused" });
   }));
+
+Deno.test("a migration's long INSERT is split, and errors name the original statement", () =>
+  ClientCluster.with(1, "CREATE TABLE t (a UNIQUE)", async ({ db }) => {
+    const rows = Array.from({ length: 4_300 }, (_, n) => `('${String(n).padStart(1_000)}')`).join();
+    const insert = (last: string) => `SELECT 1; /* seed */ INSERT INTO t VALUES ${rows}, (${last})`;
+    await rejects(db.migrate([`${insert("1), (1")}; SELECT 2`]), { message: /statement 2 of 3.*UNIQUE/i });
+    await rejects(db.migrate([insert("(SELECT 1)")]), {
+      code: "bad_request",
+      message: /statement 2 of 2.* longer than 4194304 bytes/i,
+    });
+    equal(await db.migrate([insert(`x'${"aF".repeat(600)}'`)]), 1);
+    const found = await db.first("SELECT count(*) || ' ' || hex(substr(max(a), 600)) AS summary FROM t");
+    equal(found?.summary, "4301 AF");
+  }));

@@ -41,7 +41,8 @@ export class ScriptReader {
       const dotLine = dotLineOf(statement.text);
       if (dotLine !== undefined) {
         const problem =
-          `"${dotLine}" is a shell command, not SQL; remove the line, or run the script with walraft shell`;
+          `"${dotLine}" is a shell command, not SQL; remove the line, or run the script with walraft shell ` +
+          "(after walraft create, if the database is new)";
         throw this.failure(statement, problem);
       }
       if (!statement.text.includes("\0")) continue;

@@ -7,7 +7,7 @@ import type { SqlStatement } from "../../client/mod.ts";
 import { keywordOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { type ScriptStatement, toScriptStatement } from "../../client/scripts/script_statement.ts";
 import { createdTable, isInternalTable, isVacuum } from "./skipped_statements.ts";
-import { divideStatement } from "./divide_statement.ts";
+import { divideStatement, PART_BYTES_MAX } from "../../client/scripts/divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
 import { textAt } from "./sql_names.ts";
 import { shadowsOf, VirtualTables } from "./virtual_tables.ts";
@@ -158,9 +158,3 @@ export class ScriptTranslator implements Disposable {
     this.#virtualTables = undefined;
   }
 }
-
-/**
- * The maximum size of one part of a split statement. It is half the statement size limit, which leaves space
- * for the SQL before and after the rows.
- */
-const PART_BYTES_MAX = LIMITS.statementBytesMax / 2;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import fc from "fast-check";
-import type { SqlStatement } from "../../client/mod.ts";
-import { requestBytesOf } from "../../client/scripts/script_statement.ts";
+import type { SqlStatement } from "../mod.ts";
+import { requestBytesOf } from "./script_statement.ts";
 import { divideStatement } from "./divide_statement.ts";
 
 const run = (db: DatabaseSync, { sql, params = [] }: SqlStatement) =>

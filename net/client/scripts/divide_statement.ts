@@ -1,8 +1,14 @@
 /** Splits a statement that is too large for one request. */
-import { requestBytesOf } from "../../client/scripts/script_statement.ts";
-import type { SqlParameter, SqlStatement } from "../../client/mod.ts";
+import { requestBytesOf } from "./script_statement.ts";
+import type { SqlParameter, SqlStatement } from "../values/row_types.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
 import { CLOSINGS } from "../../../core/sql_text/sql_tokens.ts";
 
+/**
+ * The maximum size of one part of a split statement. It is half the statement size limit, which leaves space
+ * for the SQL before and after the rows.
+ */
+export const PART_BYTES_MAX: number = LIMITS.statementBytesMax / 2;
 /** Literals of at least this length are sent as parameters instead of as SQL text. */
 const LITERAL_CHARACTERS_MIN = 1024;
 
@@ -143,6 +149,11 @@ function takeLiteral(builder: PartBuilder, sql: string, start: number, end: numb
   if (!isBlob) return builder.replace(start, end, content.replaceAll("''", "'"));
   // An invalid blob literal is left in place for SQLite to reject.
   if (content.length % 2 === 0 && !/[^0-9a-f]/i.test(content)) {
-    builder.replace(start - 1, end, Uint8Array.fromHex(content));
+    builder.replace(start - 1, end, fromHex(content));
   }
+}
+
+/** Node.js 20 lacks `Uint8Array.fromHex`. */
+function fromHex(hex: string): Uint8Array {
+  return new Uint8Array(hex.length / 2).map((_, at) => parseInt(hex.slice(2 * at, 2 * at + 2), 16));
 }

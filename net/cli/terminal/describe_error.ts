@@ -22,7 +22,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
 export function describeError(error: unknown, timeoutSetting = "--timeout"): string {
   if (!isWalraftError(error)) return visibleLines(withTokenAdvice(explainSpecialFile(messageOf(error))));
   const message = withTokenAdvice(namingTimeout(error, timeoutSetting));
-  const advice = /No response .* within \d+ ms/.test(message)
+  const advice = /No response .* within \d+ ms|Timed out after \d+ ms: (?!.*timeout with `)/.test(message)
     ? `to wait longer, use \`${timeoutSetting}\``
     // Such an error quotes a failure of another connection than the command's own.
     : error.code === "fleet_unavailable"

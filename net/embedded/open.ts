@@ -5,6 +5,7 @@ import { errorResponse } from "../server/http/error_response.ts";
 import type { HttpHandler, HttpRequest } from "../server/http/http_message.ts";
 import { type RunningNode, startNode } from "../node/start_node.ts";
 import { fetchFrom } from "./app_fetch.ts";
+import { keptProgram } from "./kept_program.ts";
 import type { EmbeddedNode, OpenOptions } from "./types.ts";
 
 const DEFAULTS = { http: "127.0.0.1:0", "log-level": "warn" };
@@ -14,7 +15,8 @@ export async function openEmbedded(entry: string, options: OpenOptions): Promise
   const named = Object.entries(options).filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`), value]);
   const given = { ...DEFAULTS, ...Object.fromEntries(named) };
-  return new NodeClient(await startNode(entry, serveOptionsOf(given)));
+  const serveOptions = { ...serveOptionsOf(given), isEmbedded: true };
+  return new NodeClient(await startNode(keptProgram(entry), serveOptions));
 }
 
 /** A client that sends its requests to the in-process node, which forwards them to the leader when necessary. */

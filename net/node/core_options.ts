@@ -81,7 +81,8 @@ export async function nodeOptions(
       engineFiles: engineFiles(),
       scriptFile: scriptFile(),
       log: [options.logLevel, options.logFormat],
-      onFatal: fatal(events, options),
+      // An embedded node logs each failed start, and fails the calls that need an executor.
+      onFatal: options.isEmbedded ? () => {} : fatal(events, options),
     }),
     inlineWork: { ...inlineWork(engine, cacheKib), sessionBytesMax },
     readerCount,

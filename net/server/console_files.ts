@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
+import { assetUrl } from "../../core/sql/wasm/asset_url.ts";
 
 export interface ConsoleFile {
   readonly contentType: string;
@@ -34,7 +35,7 @@ interface Page {
 }
 
 async function readBundled(): Promise<Page | undefined> {
-  const read = (name: string) => Deno.readFile(new URL(`./${name}`, import.meta.url));
+  const read = (name: string) => Deno.readFile(assetUrl(name));
   try {
     return { script: await read(SCRIPT), style: await read(STYLE) };
   } catch (error) {

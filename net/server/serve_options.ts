@@ -98,6 +98,8 @@ export interface ServeOptions extends NodeTuning, MemberTraits {
   readonly allowOldMembers: boolean;
   /** Whether to stop when standard input closes. */
   readonly exitWithParent: boolean;
+  /** Whether the node runs inside an application, which must survive the loss of walraft's program files. */
+  readonly isEmbedded?: boolean;
   /** The process's exit code if the node was removed from the cluster. */
   readonly removedExitCode: number;
   /** How long a stopping node keeps accepting work after it turns unready. */

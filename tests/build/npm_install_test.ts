@@ -3,6 +3,7 @@
  * installation method.
  */
 import assert from "node:assert/strict";
+import { connect } from "../../net/client/mod.ts";
 import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { checkDebuggerSignal } from "./debugger_signal.ts";
@@ -57,6 +58,8 @@ Deno.test(
         );
       }
     });
+    await test.step("a node starts executors while its package is being replaced", () =>
+      survivesUpgrade(user, walraft, copy));
     await test.step({
       name: "SIGUSR1 affects no process of a node",
       ignore: Deno.build.os !== "linux",
@@ -194,6 +197,22 @@ async function startNode(user: NewUser, walraft: string, data: string, more: rea
     () => url,
   );
   return { node, url };
+}
+
+async function survivesUpgrade(user: NewUser, walraft: string, copy: string): Promise<void> {
+  const { node, url } = await startNode(user, walraft, "upgraded");
+  const db = connect(url, { database: "main", socket: false });
+  await db.execute("CREATE TABLE t (a)");
+  await Deno.rename(`${copy}/dist`, `${copy}/dist.old`);
+  try {
+    await db.checkpoint({ mode: "full" });
+    assert.match(await (await fetch(`${url}/console/console.css`)).text(), /color/);
+  } finally {
+    await Deno.rename(`${copy}/dist.old`, `${copy}/dist`);
+    node.kill();
+    await node.stdin.close();
+  }
+  assert.equal((await node.status).code, 0);
 }
 
 async function serveUntil(

@@ -47,6 +47,21 @@ const row = await node.database("main").transaction((tx) => tx.first<{ n: number
 await node.close();
 console.log(row?.n);
 `;
+/** Replaces the package's program under its embedded node. A checkpoint needs a new process. */
+const UPGRADED = `
+import { open } from "walraft/embedded";
+const [data, port] = Deno.args as [string, string];
+const node = await open({ data, raft: \`127.0.0.1:\${port}\`, logLevel: "error" });
+const db = node.database("main");
+await db.execute("CREATE TABLE t (a)");
+const path = "node_modules/walraft/dist/npm/program/walraft_executor.js";
+const original = Deno.readTextFileSync(path);
+addEventListener("unload", () => Deno.writeTextFileSync(path, original));
+Deno.writeTextFileSync(path, original.replace(/(?<=name:"walraft",\\s*version:")\\d/, "9"));
+const timeoutMs = Deno.permissions.querySync({ name: "write" }).state === "granted" ? 60_000 : 3_000;
+console.log(await db.checkpoint({ mode: "full", timeoutMs }).then(() => "works", () => "fails"));
+await node.close();
+`;
 const PRINTED = "Bergen: 291940\nOslo: 709037\ntrue 1,2 true\ninvalid_argument\n";
 
 /** A page that posts its console output back to the server. */
@@ -161,6 +176,16 @@ Deno.test({
           String(freePorts(1)),
         ];
         assert.equal(await run(Deno.execPath(), args, directory), "5\n");
+      });
+
+      await test.step("an upgrade never ends a program that embeds a node", async () => {
+        await Deno.writeTextFile(`${directory}/upgraded.ts`, UPGRADED);
+        const withoutCache = ["-RNE", `--allow-write=${directory}`, ...PERMISSIONS.slice(1)];
+        for (const [permissions, outcome] of [[PERMISSIONS, "works"], [withoutCache, "fails"]] as const) {
+          const args = [...permissions, "upgraded.ts", `${directory}/${outcome}`, String(freePorts(1))];
+          const command = [`XDG_CACHE_HOME=${directory}/cache`, Deno.execPath(), "run", ...args];
+          assert.equal(await run("env", command, directory), `${outcome}\n`);
+        }
       });
 
       await test.step({

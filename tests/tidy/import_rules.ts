@@ -54,9 +54,9 @@ const DIRECTORIES: Readonly<Record<string, string>> = {
   "net/console/": "net/common/ net/client/ net/tabular/",
   "net/options/": "net/common/ net/server/*.ts",
   "net/cli/":
-    "core/ net/common/ net/options/ net/client/ net/tabular/ net/mount/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts deno.json package.json",
+    "core/ net/common/ net/options/ net/client/ net/tabular/ net/mount/ net/server/*.ts net/server/http/chunked_decoder.ts net/node/start_node.ts net/node/sql_additions.ts net/embedded/app_fetch.ts net/embedded/program_cache.js deno.json package.json",
   "net/cli/setup/": "core/ net/cli/ net/common/ net/options/ net/server/*.ts net/node/",
-  "net/embedded/": "net/client/ net/server/ net/node/start_node.ts net/options/",
+  "net/embedded/": "core/sql/wasm/asset_url.ts net/client/ net/server/ net/node/start_node.ts net/options/",
   "main.ts": "core/host/ net/",
 };
 

@@ -155,6 +155,9 @@ function connect(
   // `close` fires only after all of the process's output has been read.
   child.on("close", async (code, signal) => {
     file.ended(record);
+    if (code === OTHER_VERSION_EXIT_CODE) {
+      return onDied("is another version of walraft; start the node again", false);
+    }
     const isCulprit = await wasComputing ?? (signal === null ? code !== 0 : FAULTS.has(signal));
     onDied(`ended with ${signal ?? `code ${code}`}`, isCulprit);
   });

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 // somewhere.
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
 import { LIMITS } from "../../base/limits.ts";
+import { assetUrl } from "../wasm/asset_url.ts";
 import { compileQuickJs } from "./quickjs_instance.ts";
 import type { ScriptEngine, ScriptLimits } from "./script_engine.ts";
 import { ScriptPool } from "./script_pool.ts";
@@ -18,7 +19,7 @@ let compiled: WebAssembly.Module | undefined;
  * builds use the file in the npm package.
  */
 export function scriptFile(): string {
-  const adjacent = new URL(`./${ASSET_NAME}`, import.meta.url);
+  const adjacent = assetUrl(ASSET_NAME);
   if (adjacent.protocol === "file:" && existsSync(fileURLToPath(adjacent))) return fileURLToPath(adjacent);
   return fileURLToPath(import.meta.resolve("@jitl/quickjs-wasmfile-release-sync/wasm"));
 }

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import "@sqlite.org/sqlite-wasm/package.json" with { type: "json" };
 import "wa-sqlite/package.json" with { type: "json" };
 import { DEFAULT_ENGINE, type EngineName } from "../engine.ts";
+import { assetUrl } from "./asset_url.ts";
 
 /** Each engine's file name in the bundled build, and its specifier in the npm package. */
 const FILES: Readonly<Record<EngineName, { readonly assetName: string; readonly specifier: string }>> = {
@@ -26,7 +27,7 @@ export function engineFiles(): Readonly<Record<EngineName, string>> {
  */
 export function engineFile(name: EngineName = DEFAULT_ENGINE): string {
   const { assetName, specifier } = FILES[name];
-  const adjacent = new URL(`./${assetName}`, import.meta.url);
+  const adjacent = assetUrl(assetName);
   if (adjacent.protocol === "file:" && existsSync(fileURLToPath(adjacent))) return fileURLToPath(adjacent);
   return fileURLToPath(import.meta.resolve(specifier));
 }

@@ -7,10 +7,10 @@
 import { spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
+import { cacheFolders, keepProgram, ownFolder } from "../../embedded/program_cache.js";
 
 const ROOT = path.resolve(fileURLToPath(import.meta.url), "../../../..");
 /** The build script exists only in a clone of the repository. */
@@ -23,6 +23,7 @@ const LAUNCH = path.join(PROGRAM, "launch.json");
  * Any other signal kills the launcher, and the program then detects that its parent has exited.
  */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
+const NODE_COMMANDS = ["serve", "cluster", "dev", "demo"];
 const IS_LINUX = process.platform === "linux";
 const IS_MOUNT = process.argv[2] === "mount" && IS_LINUX;
 // Without a listener, SIGUSR1 would open Node's debugger.
@@ -70,31 +71,30 @@ function isWritable(/** @type {string} */ folder) {
   }
 }
 
-/** Creates a directory and checks that this user owns it, so that another user cannot plant a program in it. */
-function ownFolder(/** @type {string} */ folder) {
-  try {
-    fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const stat = fs.lstatSync(folder);
-    return isWritable(folder) && stat.isDirectory() && stat.uid === process.getuid?.();
-  } catch {
-    return false;
-  }
-}
-
-/** Chooses the cache directory by the same rules as the single-file executable. */
 function cacheFolder() {
-  const { XDG_CACHE_HOME = "", HOME = "" } = process.env;
-  const folders = [
-    ...(path.isAbsolute(XDG_CACHE_HOME) ? [`${XDG_CACHE_HOME}/walraft`] : []),
-    ...(path.isAbsolute(HOME) && fs.existsSync(HOME) ? [`${HOME}/.cache/walraft`] : []),
-    `${os.tmpdir()}/walraft-${process.getuid?.()}`,
-  ];
-  return folders.find(ownFolder) ??
+  const userId = process.getuid?.();
+  const folders = cacheFolders(userId);
+  return folders.find((folder) => ownFolder(folder, userId) && isWritable(folder)) ??
     fail(
       `Cannot write to ${
         folders.join(" or ")
       }: set XDG_CACHE_HOME to a directory that you own, with 100 MB free`,
     );
+}
+
+/** Returns the directory to run the program from. Commands that run nodes use a copy, which npm cannot replace. */
+function programFolder(/** @type {string} */ folder) {
+  if (!process.argv.slice(2).some((word) => NODE_COMMANDS.includes(word))) return PROGRAM;
+  try {
+    return keepProgram(PROGRAM, folder);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : error;
+    fs.writeSync(
+      2,
+      `walraft: Cannot copy the program to ${folder} (${reason}); stop its nodes before upgrading it\n`,
+    );
+    return PROGRAM;
+  }
 }
 
 /**
@@ -280,7 +280,7 @@ const folder = cacheFolder();
 if (!fs.existsSync(LAUNCH)) build(folder);
 const launch = readLaunch();
 const deno = keepDeno(launch.deno, folder);
-const program = path.join(PROGRAM, launch.program);
+const program = path.join(programFolder(folder), launch.program);
 // The program needs FFI to ignore SIGUSR1, and then revokes it unless it mounts.
 const args = [...launch.args, ...IS_LINUX ? ["--allow-ffi"] : [], program];
 const env = {
@@ -300,7 +300,7 @@ const [file = deno, ...leading] = [...blockingPrefix(deno), deno];
 // A node that analyzed the program itself would keep about 150 MB for that. The run below reports any error.
 if (process.argv[2] === "serve" || IS_MOUNT) {
   const flags = ["--no-config", "--no-lock", "--no-remote", "--no-npm"];
-  const bundles = [program, path.join(PROGRAM, "walraft_executor.js")];
+  const bundles = [program, path.join(path.dirname(program), "walraft_executor.js")];
   spawnSync(file, [...leading, "cache", ...flags, ...bundles], { env, stdio: "ignore" });
 }
 const execve =

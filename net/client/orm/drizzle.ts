@@ -21,7 +21,8 @@ import {
   type Setup,
 } from "./drizzle_version.ts";
 import { emptyIfMissing } from "./missing_database.ts";
-import { type Level, NestedTransactions } from "./nested_transactions.ts";
+import type { Level } from "./nested_level.ts";
+import { NestedTransactions } from "./nested_transactions.ts";
 import { requireDatabase } from "./require_database.ts";
 
 type Schema = AnySchema;

@@ -1,7 +1,7 @@
 /**
  * Runs an ORM's nested transactions as savepoints. A rollback undoes everything since its savepoint, so siblings take
  * turns, and a write of their parent waits until the open one has ended. A read of their parent runs immediately, and
- * is checked again after a rollback.
+ * is checked again after a rollback. Siblings that would time out join the open one, which may be awaiting them.
  */
 import { LIMITS } from "../../../core/base/limits.ts";
 import { onlyReads } from "../transactions/statement_checks.ts";
@@ -9,7 +9,10 @@ import { type Timing, Transaction } from "../transactions/transaction.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import { isStartedBy, release, runAs } from "./callback_context.ts";
 import type { Target } from "./missing_database.ts";
-import { OuterReads, type Read } from "./outer_reads.ts";
+import { Level } from "./nested_level.ts";
+import { OuterReads } from "./outer_reads.ts";
+import type { Read, ReadSchema } from "./remembered_reads.ts";
+import { SiblingReads } from "./sibling_reads.ts";
 import { SCHEMA_QUERY, type SchemaRow } from "./undone_writes.ts";
 
 /**
@@ -18,42 +21,14 @@ import { SCHEMA_QUERY, type SchemaRow } from "./undone_writes.ts";
  */
 const SHARE_AFTER_MS = 2_000;
 /**
- * The part of the transaction's remaining time for which a nested transaction may be idle while its siblings wait. It
- * may be awaiting one of them. Joining it costs them their own savepoints, so they wait as long as they can afford to.
+ * A join costs siblings their savepoints and their isolation, so they wait until the transaction would time out. It then
+ * gets this part of the idle time again.
  */
-const JOIN_AFTER_SHARE = 0.75;
-
-/** The outermost transaction, or a nested one. */
-export class Level {
-  /** The outermost level, and all others down to this one. */
-  readonly path: readonly Level[];
-  /** The nested transaction that has its turn. */
-  child: Level | undefined;
-  /** Whether a nested transaction has its turn, or has just been given it. */
-  isTurnTaken = false;
-  /** Resumes the nested transactions that wait for their turn, in order. */
-  readonly waiting = new Set<(joins: boolean) => void>();
-  /** The statements of its nested transactions, and when the latest one ended. */
-  readonly nestedActivity = { inFlight: 0, lastMs: -Infinity };
-  /** Resolves when all nested transactions so far have ended. Undefined if they have. */
-  children: Promise<void> | undefined;
-  /** Whether the savepoint exists and its end has not begun. */
-  isOpen = false;
-  isUndone = false;
-  /** Whether the savepoint also contains writes of its parent or siblings. */
-  isShared = false;
-  /** Whether siblings have joined it. Later ones then join it without waiting. */
-  isJoined = false;
-  /** The reads from outside that may have seen its writes. Undefined until it writes. */
-  outerReads: OuterReads | undefined;
-  /** Sends the parent's statements that wait for this level. */
-  readonly delayed: (() => void)[] = [];
-  stopWatching: (() => void) | undefined;
-
-  constructor(parent?: Level) {
-    this.path = [...parent?.path ?? [], this];
-  }
-}
+const EXTRA_SHARE = 0.25;
+/** With a long timeout, the node's own limit would end the transaction first. */
+const JOIN_AFTER_MS_MAX = (1 - EXTRA_SHARE) * LIMITS.transactionAloneMsMax;
+/** A nested transaction that was idle for less than this is busy, and a join would gain no useful time. */
+const IDLE_MS_MIN = 20;
 
 /** A read that may overlap a nested transaction, or else a call that may write, with its SQL if that is known. */
 type Access = Read | { readonly sql: string | undefined; readonly run?: undefined };
@@ -68,6 +43,12 @@ export class NestedTransactions {
   readonly #runLogged: RunLogged;
   /** Their callbacks may have started work that is still running. */
   readonly #undone: Level[] = [];
+  readonly #readSchema: ReadSchema = async () => (await this.#tx.run<SchemaRow>(SCHEMA_QUERY)).rows;
+  readonly #siblings = new SiblingReads<Level>(this.#readSchema);
+  /** The latest statement, once siblings have joined. Each one then waits for the checks of earlier ones. */
+  #lastAfterJoin: Promise<unknown> | undefined;
+  /** The timeout's end, which each join postpones. */
+  #deadlineMs: number;
   #hasEnded = false;
   /** Set if a level could not be undone, so that the transaction must not commit. */
   #failure: unknown;
@@ -76,6 +57,9 @@ export class NestedTransactions {
     this.#tx = tx;
     this.#timing = Transaction.timingOf(tx);
     this.#runLogged = runLogged;
+    this.#deadlineMs = this.#timing.deadlineMs;
+    // A statement of the parent must not time out just before a join.
+    Transaction.setDeadline(tx, () => this.#deadlineMs + (this.#nextJoin()?.extraMs ?? 0));
   }
 
   /** Runs the outermost callback. The caller commits if this resolves. */
@@ -94,13 +78,18 @@ export class NestedTransactions {
   targetOf(handle: Level): Target {
     const tx = this.#tx;
     const send = async <T>(call: () => Promise<T>, access: Access): Promise<T> => {
-      return await this.#send(this.#levelOf(handle, true), call, access);
+      const level = this.#levelOf(handle, true);
+      const owners = this.#siblings.owners.filter((each) =>
+        handle.lineage.includes(each) || isStartedBy(each)
+      );
+      return await this.#send(level, () => this.#runChecked(owners, call, access), access);
     };
     return {
       run: (text, params, options) => {
         const run = () => tx.run(text, params, options);
         const sql = typeof text === "string" ? text : undefined;
-        const isRead = this.#root.child !== undefined && sql !== undefined && onlyReads([{ sql }]);
+        const mayOverlap = this.#root.children !== undefined;
+        const isRead = mayOverlap && sql !== undefined && onlyReads([{ sql }]);
         return send(run, isRead ? { sql, params, run } : { sql });
       },
       batch: (statements, options) => send(() => tx.batch(statements, options), { sql: undefined }),
@@ -117,7 +106,9 @@ export class NestedTransactions {
     });
     try {
       const joins = parent.isTurnTaken && (isJoinable(parent.child) || await this.#waitForTurn(parent));
-      return await (joins ? this.#withoutSavepoint(parent, work) : this.#inSavepoint(parent, work));
+      return await (joins
+        ? this.#withoutSavepoint(parent, handle, work)
+        : this.#inSavepoint(parent, handle, work));
     } finally {
       onEnd();
     }
@@ -125,17 +116,14 @@ export class NestedTransactions {
 
   /** Resolves with true if the nested transaction must join the open one instead of getting a turn. */
   #waitForTurn(parent: Level): Promise<boolean> {
-    const { runtime, deadlineMs } = this.#timing;
-    const joinAfterMs = (idleSinceMs: number): number =>
-      JOIN_AFTER_SHARE * Math.min(deadlineMs - idleSinceMs, LIMITS.transactionAloneMsMax);
     return new Promise((resolve, reject) => {
       const resume = (joins: boolean): void => {
         parent.waiting.delete(resume);
         stopWatching();
         resolve(joins);
       };
-      const stopWatching = this.#whenIdle(parent, parent.nestedActivity.lastMs, joinAfterMs, () => {
-        if (runtime.nowMs() < deadlineMs) return joinChild(parent);
+      const stopWatching = this.#whenIdle(parent, parent.nestedActivity.lastMs, JOIN_AFTER_MS_MAX, () => {
+        if (this.#timing.runtime.nowMs() < this.#deadlineMs) return this.#join(parent);
         parent.waiting.delete(resume);
         reject(turnError());
       });
@@ -143,21 +131,66 @@ export class NestedTransactions {
     });
   }
 
+  /** Returns the innermost level whose nested transactions would join at the deadline, and the time that they would gain. */
+  #nextJoin(): { readonly parent: Level; readonly extraMs: number } | undefined {
+    let next;
+    for (let parent = this.#root; parent.child !== undefined; parent = parent.child) {
+      const { inFlight, lastMs } = parent.nestedActivity;
+      const idleMs = inFlight > 0 ? 0 : this.#deadlineMs - lastMs;
+      if (parent.waiting.size > 0 && idleMs >= IDLE_MS_MIN) next = { parent, extraMs: EXTRA_SHARE * idleMs };
+    }
+    return next;
+  }
+
+  /** Lets all waiting nested transactions run inside the one that has its turn. */
+  #join({ child, waiting }: Level): void {
+    this.#lastAfterJoin ??= Promise.resolve();
+    child!.isShared = child!.isJoined = true;
+    sendDelayed(child!);
+    for (const resume of waiting) resume(true);
+  }
+
+  /** Runs a statement on behalf of these nested transactions. A write that could lose an update fails the transaction. */
+  #runChecked<T>(owners: readonly Level[], call: () => Promise<T>, access: Access): Promise<T> {
+    if (access.run !== undefined) {
+      return owners.length === 0 ? call() : this.#siblings.read(owners, access) as Promise<T>;
+    }
+    if (this.#lastAfterJoin === undefined) {
+      this.#siblings.noteWrite();
+      return call();
+    }
+    return this.#siblings.checkWrite(owners, access.sql).then(call, (error) => {
+      throw this.#failure ??= error;
+    });
+  }
+
   /** Runs a nested transaction as a part of its parent, whose statements go into the shared savepoint. */
-  async #withoutSavepoint<T>(parent: Level, work: (level: Level) => Promise<T>): Promise<T> {
+  async #withoutSavepoint<T>(parent: Level, handle: Level, work: (level: Level) => Promise<T>): Promise<T> {
+    const level = new Level(parent, handle, false);
     try {
       this.#requireUsable(parent);
-      const value = await work(parent);
+      const value = await this.#runCallback(level, work);
       this.#requireUsable(parent);
       return value;
     } catch (error) {
       this.#failUnlessUndone(parent, sharedError(error));
       throw error;
+    } finally {
+      release(level);
     }
   }
 
-  async #inSavepoint<T>(parent: Level, work: (level: Level) => Promise<T>): Promise<T> {
-    const level = parent.child = new Level(parent);
+  #runCallback<T>(level: Level, work: (level: Level) => Promise<T>): Promise<T> {
+    return this.#siblings.during(level, async () => {
+      const value = await runAs(level, () => work(level));
+      // A write that the callback did not await still needs its check.
+      await this.#lastAfterJoin;
+      return value;
+    });
+  }
+
+  async #inSavepoint<T>(parent: Level, handle: Level, work: (level: Level) => Promise<T>): Promise<T> {
+    const level = parent.child = new Level(parent, handle);
     parent.isTurnTaken = true;
     parent.nestedActivity.lastMs = this.#timing.runtime.nowMs();
     try {
@@ -165,7 +198,7 @@ export class NestedTransactions {
       if (level.delayed.length > 0) await this.#moveBehindDelayed(level, parent);
       level.isOpen = true;
       try {
-        const value = await runAs(level, () => work(level));
+        const value = await this.#runCallback(level, work);
         await this.#finish(level);
         await this.#control(parent, "release savepoint");
         return value;
@@ -196,6 +229,7 @@ export class NestedTransactions {
   /** Waits for a level's nested transactions, so that none is kept in part. */
   async #finish(level: Level): Promise<void> {
     while (level.children !== undefined) await this.#waitForChildren(level);
+    if (this.#lastAfterJoin !== undefined) await this.#lastAfterJoin;
     level.isOpen = false;
     this.#requireUsable(level);
   }
@@ -211,8 +245,7 @@ export class NestedTransactions {
       level.outerReads = undefined;
       await this.#control(parent, "release savepoint");
       if (outerReads !== undefined) {
-        const readSchema = async () => (await this.#tx.run<SchemaRow>(SCHEMA_QUERY)).rows;
-        await this.#sendNow(parent, parent.path, () => outerReads.requireUnchanged(cause, readSchema));
+        await this.#sendNow(parent, parent.path, () => outerReads.requireUnchanged(cause));
       }
     } catch (error) {
       this.#failUnlessUndone(parent, error);
@@ -249,10 +282,14 @@ export class NestedTransactions {
   #send<T>(level: Level, call: () => Promise<T>, access: Access): Promise<T> {
     const { child } = level;
     if (child === undefined || (access.run !== undefined && child.delayed.length === 0)) {
-      return this.#sendNow(level, level.path.slice(0, -1), () => runNoted(level, call, access));
+      return this.#sendNow(
+        level,
+        level.path.slice(0, -1),
+        () => runNoted(level, call, access, this.#readSchema),
+      );
     }
     if (child.isShared && child.isOpen) return this.#send(child, call, access);
-    child.stopWatching ??= this.#whenIdle(level, this.#timing.runtime.nowMs(), () => SHARE_AFTER_MS, () => {
+    child.stopWatching ??= this.#whenIdle(level, this.#timing.runtime.nowMs(), SHARE_AFTER_MS, () => {
       if (!child.isOpen) return;
       child.isShared = true;
       sendDelayed(child);
@@ -265,7 +302,10 @@ export class NestedTransactions {
     this.#requireUsable(level);
     for (const { nestedActivity } of parents) nestedActivity.inFlight++;
     try {
-      return await call();
+      if (this.#lastAfterJoin === undefined) return await call();
+      const result = this.#lastAfterJoin.then(call);
+      this.#lastAfterJoin = result.catch(() => {});
+      return await result;
     } finally {
       for (const { nestedActivity } of parents) {
         nestedActivity.inFlight--;
@@ -283,7 +323,7 @@ export class NestedTransactions {
     return new Promise((resolve, reject) => {
       const nowMs = this.#timing.runtime.nowMs();
       const giveUp = (): void => reject(turnError());
-      const stopWatching = this.#whenIdle(level, nowMs, () => LIMITS.transactionAloneMsMax, giveUp);
+      const stopWatching = this.#whenIdle(level, nowMs, LIMITS.transactionAloneMsMax, giveUp);
       void level.children!.then(stopWatching).then(resolve);
     });
   }
@@ -295,46 +335,58 @@ export class NestedTransactions {
   #whenIdle(
     { nestedActivity }: Level,
     sinceMs: number,
-    idleMs: (idleSinceMs: number) => number,
+    idleMs: number,
     onIdle: () => void,
   ): () => void {
-    const { runtime, deadlineMs } = this.#timing;
-    const checkAfter = (idleSinceMs: number): () => void => {
-      const dueMs = Math.min(idleSinceMs + idleMs(idleSinceMs), deadlineMs);
-      return runtime.startTimer(Math.max(0, dueMs - runtime.nowMs()), () => {
-        const nowMs = runtime.nowMs();
-        const activeMs = nestedActivity.inFlight > 0 ? nowMs : nestedActivity.lastMs;
-        if (activeMs <= idleSinceMs || nowMs >= deadlineMs) onIdle();
-        else stop = checkAfter(activeMs);
-      });
+    const { runtime } = this.#timing;
+    let isStopped = false;
+    const dueMs = (): number => Math.min(Math.max(sinceMs, nestedActivity.lastMs) + idleMs, this.#deadlineMs);
+    const check = (): void => {
+      const nowMs = runtime.nowMs();
+      // Whichever timer fires first at the deadline starts the join, so that the others do not give up.
+      if (nowMs >= this.#deadlineMs) this.#joinInsteadOfTimeout(nowMs);
+      if (nestedActivity.inFlight > 0) sinceMs = nowMs;
+      if (isStopped) return;
+      if (nowMs < dueMs()) stop = runtime.startTimer(dueMs() - nowMs, check);
+      else onIdle();
     };
-    let stop = checkAfter(sinceMs);
-    return () => stop();
+    let stop = runtime.startTimer(Math.max(0, dueMs() - runtime.nowMs()), check);
+    return () => {
+      isStopped = true;
+      stop();
+    };
+  }
+
+  #joinInsteadOfTimeout(nowMs: number): void {
+    const next = this.#nextJoin();
+    if (next === undefined || nowMs >= this.#deadlineMs + next.extraMs) return;
+    this.#deadlineMs += next.extraMs;
+    this.#join(next.parent);
   }
 }
 
 /** Runs a level's statement. Notes which savepoints contain a write, and which writes a read can see from outside. */
-function runNoted<T>(level: Level, call: () => Promise<T>, access: Access): Promise<T> {
+function runNoted<T>(
+  level: Level,
+  call: () => Promise<T>,
+  access: Access,
+  readSchema: ReadSchema,
+): Promise<T> {
   if (access.run === undefined) {
-    for (const each of level.path.slice(1)) (each.outerReads ??= new OuterReads()).noteWrite(access.sql);
+    for (const each of level.path.slice(1)) {
+      (each.outerReads ??= new OuterReads(readSchema)).noteWrite(access.sql);
+    }
     return call();
   }
   const observed: OuterReads[] = [];
   for (let inner = level.child; inner?.outerReads !== undefined; inner = inner.child) {
     observed.push(inner.outerReads);
   }
-  return observed.length === 0 ? call() : OuterReads.run(access, observed) as Promise<T>;
+  return observed.length === 0 ? call() : OuterReads.run(access, call as Read["run"], observed) as Promise<T>;
 }
 
 function isJoinable(level: Level | undefined): boolean {
   return level !== undefined && level.isJoined && level.isOpen;
-}
-
-/** Lets all waiting nested transactions run inside the one that has its turn. */
-function joinChild({ child, waiting }: Level): void {
-  child!.isShared = child!.isJoined = true;
-  sendDelayed(child!);
-  for (const resume of waiting) resume(true);
 }
 
 function sendDelayed(level: Level): void {

@@ -5,7 +5,8 @@ import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";
 import { drizzle, type WalraftDatabase, type WalraftTransaction } from "./drizzle.ts";
-import { OUTER_BYTES_MAX, OuterReads, WRITES_MAX } from "./outer_reads.ts";
+import { OuterReads } from "./outer_reads.ts";
+import { READ_BYTES_MAX, TEXTS_MAX } from "./remembered_reads.ts";
 
 const t = sqliteTable("t", { id: integer().primaryKey() });
 const MINE = new Error("mine");
@@ -152,11 +153,11 @@ test(
 );
 
 test(
-  "keep their own savepoints while a sibling is idle for less than three quarters of the time",
+  "keep their own savepoints while a sibling is idle for most of the timeout",
   [1],
   (orm, sleep) =>
     orm.transaction(async (tx) => {
-      const slow = tx.transaction((inner) => sleep(1_400).then(() => add(inner, 1)));
+      const slow = tx.transaction((inner) => sleep(1_600).then(() => add(inner, 1)));
       assert.deepEqual(await statuses([slow, addNested(tx, 2, 2)]), ["fulfilled", "rejected"]);
     }, SHORT),
 );
@@ -302,7 +303,7 @@ test(
     }
     assert.ok(await survivesRandomRead(orm, "", (inner) => inner.run(sql`DROP TABLE other`)));
     const repeated: Write = (inner) =>
-      Promise.all(Array.from({ length: WRITES_MAX + 1 }, (_, id) => add(inner, id)));
+      Promise.all(Array.from({ length: TEXTS_MAX + 1 }, (_, id) => add(inner, id)));
     assert.ok(await survivesRandomRead(orm, "FROM other", repeated));
   },
 );
@@ -322,7 +323,7 @@ test(
     const writes: Write[] = [
       (inner) => inner.run(sql`CREATE TABLE fresh (x)`),
       (inner) => add(inner, 1).then(() => inner.transaction((deep) => deep.run(sql`DELETE FROM other`))),
-      many(WRITES_MAX + 1),
+      many(TEXTS_MAX + 1),
     ];
     for (const write of writes) assert.ok(!await survivesRandomRead(orm, "FROM other", write), String(write));
   },
@@ -336,50 +337,70 @@ test("roll back alone after thousands of their parent's reads", [2], async (orm)
   });
 });
 
+const SCHEMA = ["t", "other"].map((
+  name,
+) => ({ type: "table", name, target: name, sql: "", isVirtual: 0 } as const));
+
+/** Rolls back `write` after these reads, whose results always differ. */
+async function checkReads(write: string, texts: readonly string[]): Promise<void> {
+  const reads = new OuterReads(() => Promise.resolve(SCHEMA));
+  reads.noteWrite(write);
+  let count = 0;
+  const run = () => Promise.resolve({ columns: ["n"], rows: [{ n: count++ }] } as never);
+  for (const sql of texts) await OuterReads.run({ sql, params: [], run }, run, [reads]);
+  assert.ok(reads.bytes <= READ_BYTES_MAX);
+  await reads.requireUnchanged(MINE);
+}
+
 Deno.test("nested transactions count every table as changed once their writes are too long to remember", async () => {
-  const check = async (comment: string) => {
-    const reads = new OuterReads();
-    reads.noteWrite(`DELETE FROM t -- ${comment}`);
-    let count = 0;
-    const run = () => Promise.resolve({ columns: ["n"], rows: [{ n: count++ }] } as never);
-    await OuterReads.run({ sql: "SELECT random() FROM other", params: [], run }, [reads]);
-    const schema = ["t", "other"].map((name) => ({
-      type: "table" as const,
-      name,
-      target: name,
-      sql: "",
-      isVirtual: 0,
-    }));
-    await reads.requireUnchanged(MINE, () => Promise.resolve(schema));
-  };
+  const check = (comment: string) =>
+    checkReads(`DELETE FROM t -- ${comment}`, ["SELECT random() FROM other"]);
   await check("short");
-  await assert.rejects(check("x".repeat(OUTER_BYTES_MAX)), /its parent had read/);
+  await assert.rejects(check("x".repeat(READ_BYTES_MAX)), /its parent had read/);
 });
 
-Deno.test("nested transactions remember a limited number of small reads", async () => {
-  const reads = new OuterReads();
-  const read = { sql: "", params: [], run: () => Promise.resolve({ columns: [], rows: [] } as never) };
-  for (let count = 0; count < 100_000; count++) await OuterReads.run(read, [reads]);
-  await assert.rejects(reads.requireUnchanged(MINE, () => Promise.resolve([])), /too much/);
+Deno.test("nested transactions remember a limited number of small reads of the tables that they change", async () => {
+  const reads = (table: string) =>
+    Array.from({ length: 70_000 }, (_, n) => `SELECT ${n % 2_000} FROM ${table}`);
+  await assert.rejects(checkReads("DELETE FROM t", reads("t")), /too much/);
+  await checkReads("DELETE FROM t", reads("other"));
 });
+
+const readMost = (tx: WalraftTransaction, table: string) =>
+  tx.all(sql.raw(`SELECT zeroblob(${READ_BYTES_MAX / 2 + 1}) FROM (SELECT count(*) FROM ${table})`));
 
 test(
-  "fail the transaction at their rollback if their parent has read too much to check",
-  [1],
+  "fail the transaction at their rollback if their parent has read too much of their tables to check",
+  [1, 2],
   async (orm) => {
-    const large = sql`SELECT zeroblob(${OUTER_BYTES_MAX / 8 + 1})`;
-    const read = (tx: WalraftTransaction) => Promise.all(Array.from({ length: 8 }, () => tx.all(large)));
-    await assert.rejects(
-      orm.transaction((tx) => whileUndecided(tx, (inner) => add(inner, 1), () => read(tx))),
-      /too much/,
-    );
+    await orm.run(sql`CREATE TABLE other (x)`);
+    const rollBackAfter = (...tables: string[]) =>
+      orm.transaction(async (tx) => {
+        const read = () => Promise.all(tables.map((table) => readMost(tx, table)));
+        await whileUndecided(tx, (inner) => add(inner, 1), read);
+        await add(tx, 2);
+      });
+    await assert.rejects(rollBackAfter("t", "t"), (error: Error) => /too much/.test(String(error.cause)));
+    await rollBackAfter("other", "t", "other");
     await orm.transaction(async (tx) => {
       const written = Promise.withResolvers<void>();
-      const reads = written.promise.then(() => read(tx));
+      const reads = written.promise.then(() => readMost(tx, "t")).then(() => readMost(tx, "t"));
       await tx.transaction((inner) => add(inner, 1).then(written.resolve).then(() => reads));
     });
   },
 );
+
+test("fail the transaction if they cannot be rolled back", [], async (orm) => {
+  const outer = orm.transaction(async (tx) => {
+    const nested = tx.transaction(async (inner) => {
+      await add(inner, 1);
+      await inner.run(sql`RELEASE _walraft_nested_1`);
+      throw MINE;
+    });
+    await assert.rejects(nested, MINE);
+  });
+  await assert.rejects(outer, (error: Error) => /no such savepoint/.test(String(error.cause)));
+});
 
 test("keep the error that rolled back the whole transaction", [], async (orm) => {
   const nested = (tx: WalraftTransaction) =>

@@ -23,15 +23,27 @@ export interface SchemaRow {
 /** SQLite and walraft change these tables although no statement names them. */
 const INTERNAL = /^(?:sqlite_|_walraft)/;
 
-/** @param writes undefined if they are unknown */
-export function mayDependOn(
-  read: string,
+/**
+ * Returns a test of whether a read may depend on these writes.
+ * @param writes undefined if they are unknown
+ */
+export function dependenceOn(
   writes: readonly string[] | undefined,
+  schema: readonly SchemaRow[],
+): (read: string) => boolean {
+  const written = writes?.every(onlyChangesRows) ? tablesWrittenBy(writes, schema) : undefined;
+  const known = new Map<string, boolean>();
+  return (read) => known.get(read) ?? known.set(read, mayDependOn(read, written, schema)).get(read)!;
+}
+
+/** @param written undefined if any table may have changed */
+function mayDependOn(
+  read: string,
+  written: ReadonlySet<string> | undefined,
   schema: readonly SchemaRow[],
 ): boolean {
   if (tableUsesOf(read).next().done) return false;
-  if (writes === undefined || !writes.every(onlyChangesRows)) return true;
-  const written = tablesWrittenBy(writes, schema);
+  if (written === undefined) return true;
   const queries = new Set([read]);
   for (const query of queries) {
     const named = tablesNamedIn(query, schema);

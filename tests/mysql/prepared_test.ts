@@ -1,5 +1,6 @@
 /** Tests that a prepared statement is correct on every run, not just the first. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { PacketClient } from "./packet_client.ts";
 import { withClient } from "./with_server.ts";
 
 const rowsOf = (response: object): unknown => "rows" in response ? response.rows : response;
@@ -63,5 +64,40 @@ Deno.test("parameters bind correctly when a function reorders or repeats its arg
   await withClient(async (client) => {
     const select = await client.prepare("SELECT LOCATE(?, ?), CAST(? AS SIGNED), ?");
     deepStrictEqual(rowsOf(await select("b", "abc", "5", "x")), [["2", "5", "x"]]);
+  });
+});
+
+Deno.test("a statement that is prepared again has the columns of the current schema", async () => {
+  await withClient(async (client, port) => {
+    const other = await PacketClient.connect(port);
+    await other.logIn("anyone");
+    const columnCount = async () => (await client.prepare("SELECT * FROM t")).columnCount;
+    await client.run("CREATE TABLE t (a INT)");
+    strictEqual(await columnCount(), 1);
+    await client.run("ALTER TABLE t ADD b INT");
+    strictEqual(await columnCount(), 2);
+    await other.run("ALTER TABLE t ADD c INT");
+    strictEqual(await columnCount(), 3);
+
+    await client.run("BEGIN", "SELECT * FROM t");
+    await other.run("ALTER TABLE t ADD d INT");
+    await columnCount();
+    await client.run("ROLLBACK");
+    strictEqual(await columnCount(), 4, "the snapshot's columns must not be cached");
+    other.close();
+  });
+});
+
+Deno.test("a BOOLEAN column has no binary flag, with which Connector/J would return bytes", async () => {
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (a BOOLEAN, b TINYINT(1))", "INSERT INTO t VALUES (0, 1)");
+    for (
+      const result of [await client.query("SELECT * FROM t"), await client.execute("SELECT * FROM t", [])]
+    ) {
+      deepStrictEqual("columns" in result && result.columns.map(({ length, flags }) => [length, flags]), [[
+        1,
+        0,
+      ], [1, 0]]);
+    }
   });
 });

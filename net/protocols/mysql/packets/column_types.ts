@@ -53,6 +53,8 @@ export const ANY_DECIMALS = 31;
 const INTEGERS = Seen.integer | Seen.otherInteger;
 
 const INTEGER: TypeOfColumn = numeric(ColumnType.longLong, 20, 0);
+/** Clients treat TINYINT(1) as a boolean. With the binary flag, Connector/J would return a byte array instead. */
+const BOOLEAN: TypeOfColumn = { ...numeric(ColumnType.tiny, 1, 0), flags: 0 };
 const REAL: TypeOfColumn = numeric(ColumnType.double, 22, ANY_DECIMALS);
 const DATE: TypeOfColumn = numeric(ColumnType.date, 10, 0);
 const DATE_TIME: TypeOfColumn = numeric(ColumnType.dateTime, TIME_BYTES_MAX, FRACTION_DIGITS);
@@ -165,10 +167,14 @@ function exactType(word: string, size: string | undefined, scale: string | undef
 function generalType(word: string, size: string | undefined, scale = "0"): Declared | undefined {
   if (Object.hasOwn(INTEGER_TYPES, word)) {
     const [type, digits, bits] = INTEGER_TYPES[word]!;
-    // Clients treat TINYINT(1) as a boolean.
-    const length = word === "tinyint" && size === "1" ? 1 : digits;
+    const isBoolean = word === "tinyint" && size === "1";
     const end = 2 ** (bits - 1);
-    return { ...PLAIN, type: numeric(type, length, 0), fits: Seen.integer, range: [-end, end] };
+    return {
+      ...PLAIN,
+      type: isBoolean ? BOOLEAN : numeric(type, digits, 0),
+      fits: Seen.integer,
+      range: [-end, end],
+    };
   }
   if (/blob$|binary$/.test(word)) return { ...PLAIN, type: BLOB, fits: Seen.blob };
   const decimals = Math.min(Number(size ?? 0), FRACTION_DIGITS);

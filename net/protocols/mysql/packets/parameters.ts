@@ -25,13 +25,14 @@ export function readParameters(
   const nulls = reader.bytes((count + 7) >> 3);
   const isBound = reader.u8() === 1;
   const own = isBound ? Array.from({ length: count }, () => reader.u16()) : types;
-  if (own.length !== count) {
-    throw new MysqlFailure(1210, "HY000", "The types of the parameters were never sent");
-  }
-  const values = own.map((type, at) => {
-    const chunks = sent.get(at);
-    if (chunks !== undefined) return textOrBlob(Buffer.concat(chunks), type & 0xff);
-    return (nulls[at >> 3]! & (1 << (at & 7))) === 0 ? readValue(reader, type) : null;
+  const values = Array.from({ length: count }, (_, at) => {
+    const [type, chunks] = [own[at], sent.get(at)];
+    // A NULL needs no type, and Connector/J sends none until some value is not NULL.
+    if (chunks === undefined && (nulls[at >> 3]! & (1 << (at & 7))) !== 0) return null;
+    if (type === undefined) {
+      throw new MysqlFailure(1210, "HY000", "The types of the parameters were never sent");
+    }
+    return chunks === undefined ? readValue(reader, type) : textOrBlob(Buffer.concat(chunks), type & 0xff);
   });
   return { values, types: own };
 }

@@ -1,4 +1,4 @@
-import { strictEqual, throws } from "node:assert/strict";
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { PacketWriter } from "./packet_writer.ts";
 import { readParameters } from "./parameters.ts";
 import { PayloadReader } from "./payload_reader.ts";
@@ -20,4 +20,12 @@ Deno.test("a 64-bit parameter is exact, and is a bigint only if a number cannot 
     }
   }
   throws(() => roundTrip(2n ** 63n, ColumnType.longLong | 0x8000), /9223372036854775808 is out of range/);
+});
+
+Deno.test("parameters need no types if all of them are NULL", () => {
+  const read = (nulls: number, sent = new Map()) =>
+    readParameters(new PayloadReader(Uint8Array.of(nulls, 0)), 2, [], sent);
+  deepStrictEqual(read(0b11), { values: [null, null], types: [] });
+  throws(() => read(0b01), /types of the parameters were never sent/);
+  throws(() => read(0b11, new Map([[0, [Uint8Array.of(1)]]])), /types of the parameters were never sent/);
 });

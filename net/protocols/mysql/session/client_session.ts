@@ -73,7 +73,11 @@ export class ClientSession {
     const { database = this.facts.database } = statement;
     if (statement.isSqliteDialect) return [];
     const responses = this.facts.temporary.isInUse ? new KnownResponses() : this.#responses;
-    return await responses.columnsOf(statement, database, async () => {
+    const index = this.#deps.node.schemaIndex(database);
+    // A node without a copy always reports 0, and a transaction's snapshot may have an earlier schema.
+    const isCurrent = index !== null && index > 0 &&
+      (this.transactions.session.transaction.shownIndex ?? index) >= index;
+    return await responses.columnsOf(statement, database, isCurrent ? index : null, async () => {
       const session = this.transactions.sessionFor(statement.database);
       return (await session.describe({ ...statement, options: typeOptions(statement) })).columns;
     });

@@ -1,6 +1,6 @@
 /**
  * Defines the compatibility tables, which are stored in the settings database. Their settings make a database
- * behave as it did in an earlier release.
+ * behave as it did in an earlier release, or on another server.
  */
 
 /** The releases whose behavior a cluster can keep, oldest first. */
@@ -17,6 +17,7 @@ export function isAtLeast(kept: KeptRelease, release: Release): boolean {
 export const MYSQL_UNMARKED_TABLES = ["checked", "unchecked"] as const;
 export const MYSQL_DIALECTS = ["mysql", "sqlite"] as const;
 export const LIBSQL_UNIQUE_CODES = ["SQLITE_CONSTRAINT_UNIQUE", "SQLITE_CONSTRAINT"] as const;
+export const LIBSQL_ERRORS = ["walraft", "libsql"] as const;
 
 /**
  * A database's compatibility settings. If a setting is null, the default for all databases applies. If that
@@ -33,6 +34,8 @@ export interface Compatibility {
   readonly release?: KeptRelease | null;
   /** Whether MySQL's strict mode rejects invalid values in unmarked tables. It is omitted if it is not set. */
   readonly mysqlUnmarkedTables?: typeof MYSQL_UNMARKED_TABLES[number] | null;
+  /** Whose error codes and SQL messages libSQL clients receive. It is omitted if it is not set. */
+  readonly libsqlErrors?: typeof LIBSQL_ERRORS[number] | null;
 }
 
 /** Changes to the settings. Omitted settings are unchanged. */
@@ -74,7 +77,7 @@ export function isSqlMode(text: string): boolean {
 }
 
 /**
- * The columns of each table, by setting. Newer settings have their own table, because release 0.4 deletes a row
+ * The columns of each table, by setting. Newer settings have their own table, because an older release deletes a row
  * that has none of the settings that it knows.
  */
 const TABLES = {
@@ -84,7 +87,9 @@ const TABLES = {
     libsqlUniqueCode: "libsql_unique_code",
   },
   compatibility_2: { release: "release", mysqlUnmarkedTables: "mysql_unmarked_tables" },
+  compatibility_3: { libsqlErrors: "libsql_errors" },
 } as const;
+export const COMPATIBILITY_TABLES = Object.keys(TABLES) as readonly (keyof typeof TABLES)[];
 const COLUMNS = Object.values(TABLES).flatMap(Object.entries) as [keyof Compatibility, string][];
 
 /** Settings by column name. The HTTP API uses the same names. */
@@ -140,7 +145,7 @@ export function compatibilityWrites(
       { sql: create, parameters: [] },
       { sql: `INSERT INTO ${table} (database) VALUES (?) ON CONFLICT DO NOTHING`, parameters: [database] },
       ...updates,
-      { sql: `DELETE FROM ${table} WHERE coalesce(${columns.join(", ")}) IS NULL`, parameters: [] },
+      { sql: `DELETE FROM ${table} WHERE coalesce(${columns.join(", ")}, NULL) IS NULL`, parameters: [] },
     ];
   });
 }

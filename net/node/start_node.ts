@@ -22,7 +22,7 @@ import { openFleet } from "../server/open_fleet.ts";
 import type { ProtocolListener, ServeOptions } from "../server/serve_options.ts";
 import { SharedPort } from "../server/shared_port.ts";
 import { ConsolePages } from "../server/console_routes.ts";
-import { HranaHttp } from "../protocols/hrana/http.ts";
+import { HEALTH_CHECK, HranaHttp } from "../protocols/hrana/http.ts";
 import { ReplicaRoutes } from "../protocols/hrana/replica_routes.ts";
 import { HranaService } from "../protocols/hrana/service.ts";
 import { type AppOptions, createApp } from "../server/http/app.ts";
@@ -140,7 +140,7 @@ function appFactory(
   random: SystemRandom,
 ): (access: Access, more?: readonly HttpExtension[]) => HttpHandler {
   return (access, more = []) => {
-    const libsql = [new HranaHttp(hrana, deps.version), new ReplicaRoutes(access)];
+    const libsql = [new HranaHttp(hrana, deps.version), new ReplicaRoutes(access), HEALTH_CHECK];
     const pages = new ConsolePages({ random, origins: deps.memberOrigins });
     const extensions = [pages, ...libsql, new MountRoutes(access), ...more];
     return createApp({ ...deps, access, extensions });

@@ -27,6 +27,9 @@ assert db.execute("SELECT body FROM note").fetchall() == [(1,)]
 raises(turso_serverless.OperationalError, db.executescript, "DELETE FROM missing")
 retry(transfer, transfer_id, "ann", "bob", 30)
 raises(turso_serverless.IntegrityError, transfer, "overdraft", "ann", "bob", 500)
+db.execute("CREATE TRIGGER abort BEFORE INSERT ON transfer WHEN NEW.id = 'aborted' BEGIN SELECT RAISE(ROLLBACK, 'no'); END")
+raises(turso_serverless.IntegrityError, transfer, "aborted", "ann", "bob", 1)
+db.execute("DROP TRIGGER abort")
 assert balances() == [70, 30]
 
 metadata = sa.MetaData()

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { WebSocket } from "ws";
 import { RELEASE_0_12 } from "./older_program.ts";
 import { type NodeProcess, PRESENT_PROGRAM } from "./process_cluster.ts";
+import { walraft } from "./run_walraft.ts";
 import { lead, startAll, testUpgrades, UPGRADE_FLAGS } from "./upgrade_cluster.ts";
 
 const TOKEN = "the-first-admin";
@@ -101,6 +102,8 @@ testUpgrades(
     await older.execute("CREATE TABLE t (a)");
     const grants = [{ database: "main", right: "read" }];
     const { body: { token: reader } } = await older.request("POST", "/v1/tokens", { grants });
+    const compat = ["compat", older.url, "main", "--libsql-errors", "libsql", "--token", TOKEN];
+    match((await walraft(compat)).stdout, /^main .* libsql$/m, "an older cluster stores the setting");
     for (const node of [follower, newer]) {
       await node.stop();
       node.program = PRESENT_PROGRAM;
@@ -114,5 +117,6 @@ testUpgrades(
       await checkFloats(follower);
       await checkUnwantedRows(follower);
     }
+    match(await overSocket(follower, "hrana3", "node", [execute("DELETE FROM missing")]), /"SQLITE_UNKNOWN"/);
   },
 );

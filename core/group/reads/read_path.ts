@@ -459,10 +459,16 @@ export function notFound(name: string): NodeError {
   return new NodeError("database_not_found", `There is no database ${name}`);
 }
 
-/** Replaces a misleading "no such table" error with `database_not_found` if the database itself does not exist. */
+/**
+ * Replaces a misleading "no such table" error with `database_not_found` if the database itself does not exist. The
+ * message keeps SQLite's words, by which applications detect their first start.
+ */
 export function explainingMissingData(error: unknown, { database }: View, name: string): unknown {
-  const isTable = error instanceof NodeError && error.message.includes("no such table: ");
-  return database === NOTHING && isTable ? notFound(name) : error;
+  if (database !== NOTHING || !(error instanceof NodeError)) return error;
+  const reason = /no such table: .*/s.exec(error.message)?.[0];
+  return reason === undefined
+    ? error
+    : new NodeError("database_not_found", `There is no database ${name}: ${reason}`);
 }
 
 export function describeDatabase(database: Database): DatabaseDescription {

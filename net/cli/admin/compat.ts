@@ -4,6 +4,7 @@ import {
   compatibilityOf,
   compatibilityWrites,
   isSqlMode,
+  LIBSQL_ERRORS,
   LIBSQL_UNIQUE_CODES,
   MYSQL_DIALECTS,
   MYSQL_UNMARKED_TABLES,
@@ -21,7 +22,7 @@ import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 export const COMPAT = clientCommand({
   name: "compat",
-  summary: "show or set compatibility with earlier releases",
+  summary: "show or set compatibility with earlier releases and libSQL",
   args: [
     URL_ARGUMENT,
     { name: "[database]", help: "database name; omit it to set the default for all databases" },
@@ -51,10 +52,17 @@ export const COMPAT = clientCommand({
     },
     {
       kind: "text",
+      name: "libsql-errors",
+      value: "SERVER",
+      choices: LIBSQL_ERRORS,
+      help: "server whose error codes and SQL messages libSQL clients receive",
+    },
+    {
+      kind: "text",
       name: "libsql-unique-code",
       value: "CODE",
       choices: LIBSQL_UNIQUE_CODES,
-      help: "error code that libSQL clients receive for a duplicate key",
+      help: "error code that libSQL clients receive for a duplicate key; overrides --libsql-errors",
     },
     {
       kind: "boolean",
@@ -67,6 +75,7 @@ export const COMPAT = clientCommand({
   examples: [
     "walraft compat --release 0.5",
     "walraft compat shop --mysql-dialect sqlite",
+    "walraft compat shop --libsql-errors libsql",
     "walraft compat --libsql-unique-code SQLITE_CONSTRAINT",
     "walraft compat",
   ],
@@ -75,20 +84,28 @@ export const COMPAT = clientCommand({
 databases. You can also store settings in a cluster that runs an older version; each node applies them once
 it is upgraded.`,
   read({ database, mysqlSqlMode: modes, remove, json, ...options }, reader) {
-    const { mysqlDialect, libsqlUniqueCode, release, mysqlUnmarkedTables } = options;
+    const { mysqlDialect, libsqlUniqueCode, libsqlErrors, release, mysqlUnmarkedTables } = options;
     const mysqlSqlMode = modes?.toUpperCase();
     if (mysqlSqlMode !== undefined && !isSqlMode(mysqlSqlMode)) {
       throw new UsageError(
         `Cannot use "${modes}" for ${reader.origin("mysql-sql-mode")}: it ${SQL_MODE_RULE}`,
       );
     }
-    const given = { mysqlDialect, mysqlSqlMode, libsqlUniqueCode, release, mysqlUnmarkedTables };
+    const given = {
+      mysqlDialect,
+      mysqlSqlMode,
+      libsqlUniqueCode,
+      libsqlErrors,
+      release,
+      mysqlUnmarkedTables,
+    };
     const isChange = Object.values(given).some((value) => value !== undefined);
     if (remove && isChange) throw new UsageError("Cannot use --remove together with a setting");
     const nothing = {
       mysqlDialect: null,
       mysqlSqlMode: null,
       libsqlUniqueCode: null,
+      libsqlErrors: null,
       mysqlUnmarkedTables: null,
       release: (database ?? "*") === "*" ? undefined : null,
     };
@@ -102,6 +119,8 @@ it is upgraded.`,
     const settings = (await apply(database ?? "*", change, { ...context, client })).filter((each) =>
       database === undefined || ["*", database].includes(each.database)
     );
+    // Scripts for earlier releases may expect exactly six columns.
+    const hasErrors = settings.some((each) => each.libsqlErrors !== undefined);
     const rows = settings.map((each) =>
       [
         each.database,
@@ -110,6 +129,7 @@ it is upgraded.`,
         each.libsqlUniqueCode,
         each.release,
         each.mysqlUnmarkedTables,
+        ...hasErrors ? [each.libsqlErrors] : [],
       ].map((value) => value === "" ? "''" : value ?? "-")
     );
     const header = [
@@ -119,6 +139,7 @@ it is upgraded.`,
       "libsql-unique-code",
       "release",
       "mysql-unmarked-tables",
+      ...hasErrors ? ["libsql-errors"] : [],
     ];
     if (json) output.stdout(formatJson({ settings }));
     else if (rows.length === 0) output.stdout("no compatibility settings\n");
@@ -127,8 +148,8 @@ it is upgraded.`,
   },
 });
 
-/** The request fields that release 0.4 rejects. */
-const NEWER_FIELDS = /\b(?:release|mysql_unmarked_tables)\b/;
+/** The request fields that older releases reject. */
+const NEWER_FIELDS = /\b(?:release|mysql_unmarked_tables|libsql_errors)\b/;
 
 /** Applies a change, if there is one, and returns all settings. */
 async function apply(

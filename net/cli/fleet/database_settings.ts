@@ -62,6 +62,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     columns: "database, mysql_dialect, mysql_sql_mode, libsql_unique_code",
   },
   compatibility_2: { where: OWN_AND_DEFAULT, columns: "database, release, mysql_unmarked_tables" },
+  compatibility_3: { where: OWN_AND_DEFAULT, columns: "database, libsql_errors" },
   own_tables: {
     where: `database = ?1 AND name GLOB '${CODE_PREFIX}*'`,
     columns: `substr(name, ${CODE_PREFIX.length + 1})`,

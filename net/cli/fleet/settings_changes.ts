@@ -9,6 +9,7 @@ import { givenRows } from "../../client/cluster/settings_rows.ts";
 import type { Grant, SqlStatement } from "../../client/mod.ts";
 import {
   type Compatibility,
+  COMPATIBILITY_TABLES,
   compatibilityOf,
   compatibilityWrites,
 } from "../../common/compatibility_table.ts";
@@ -117,6 +118,7 @@ const COMPATIBILITY_FLAGS: Readonly<Record<keyof Compatibility, string>> = {
   mysqlSqlMode: "--mysql-sql-mode",
   mysqlUnmarkedTables: "--mysql-unmarked-tables",
   libsqlUniqueCode: "--libsql-unique-code",
+  libsqlErrors: "--libsql-errors",
 };
 
 /** The database always gets its own release if the defaults differ, because that decides how timestamps read. */
@@ -142,7 +144,7 @@ function compatibilityChanges(name: string, source: Side, target: Side): SqlStat
 }
 
 function compatibilityIn(side: Side, name: string): Record<"own" | "defaults", Partial<Compatibility>> {
-  const all = compatibilityOf([...fieldsIn(side, "compatibility"), ...fieldsIn(side, "compatibility_2")]);
+  const all = compatibilityOf(COMPATIBILITY_TABLES.flatMap((table) => fieldsIn(side, table)));
   const [own = {}, defaults] = [name, ALL_DATABASES].map((wanted) =>
     all.find(({ database }) => database === wanted)
   );

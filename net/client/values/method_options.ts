@@ -60,7 +60,14 @@ const METHODS = {
   changeMember: [MEMBER],
   removeMember: [[], DRY_RUN],
   createToken: [["role", "grants", "lifetimeMs", "note"], ["expires", "expiresAt", "expiresIn", "ttlMs"]],
-  setCompatibility: [["mysqlDialect", "mysqlSqlMode", "libsqlUniqueCode", "release", "mysqlUnmarkedTables"]],
+  setCompatibility: [[
+    "mysqlDialect",
+    "mysqlSqlMode",
+    "libsqlUniqueCode",
+    "release",
+    "mysqlUnmarkedTables",
+    "libsqlErrors",
+  ]],
   setQuota: [["sizeBytes", "writesPerSecond", "executorPercent"]],
 } satisfies { readonly [method: string]: MethodOptions };
 

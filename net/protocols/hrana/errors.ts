@@ -65,19 +65,12 @@ export function followsCanceled(): NodeError {
   );
 }
 
-export function isDuplicateKey(error: unknown): error is NodeError {
-  return error instanceof NodeError && error.details.sqlite_code === 2067;
-}
-
-/**
- * Reports a duplicate key as SQLITE_CONSTRAINT. walraft's own client still receives the extended code. If the
- * whole request fails, the service throws the `cause` instead, because only a NodeError can be passed between
- * nodes.
- */
-export function withPrimaryCode(error: NodeError): HranaFailure {
-  const cause = new NodeError(error.code, error.message, { ...error.details, sqlite_code: 19 });
-  return new HranaFailure({ ...toHranaError(error), code: toHranaError(cause).code }, { cause });
-}
+/** The reasons for rejecting a request that have their own codes on the libSQL server. */
+export const BAD_REQUESTS = {
+  noStatement: "the SQL contains no statement",
+  manyStatements: "the SQL contains several statements; send them separately or as a sequence",
+  mixedArguments: "pass arguments either by position or by name",
+} as const;
 
 /** Converts an error, using SQLite's code name if there is one and the uppercased HTTP API code otherwise. */
 function hranaErrorOf(record: ErrorRecord): HranaError {

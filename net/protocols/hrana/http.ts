@@ -17,7 +17,7 @@ import { mediaType } from "../../server/http/response_encoding.ts";
 import { type BodySpace, readBody, readValue, VALUES } from "../../server/http/read_body.ts";
 import { decodeSegment } from "../../server/http/router.ts";
 import { driverOf } from "./drivers.ts";
-import { type HranaError, toHranaError } from "./errors.ts";
+import { type HranaError, HranaFailure, toHranaError } from "./errors.ts";
 import { followsMoves, routeHeaders } from "./fleet_streams.ts";
 import {
   BatchRequest,
@@ -39,10 +39,11 @@ import type { HranaMessage, HranaService } from "./service.ts";
 
 /**
  * Matches the paths of the Hrana endpoints. A client appends an endpoint to its base URL, which is either a
- * database URL or the root URL. The root URL refers to the `main` database.
+ * database URL or the root URL. The root URL refers to the `main` database. Some clients add a slash although the
+ * URL ends with one.
  */
 const PATH =
-  /^(?:\/v1\/databases\/([^/]+))?\/(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
+  /^(?:\/v1\/databases\/([^/]+))?\/\/?(v1\/execute|v1\/batch|(?:v[23]|v3-protobuf)\/pipeline|v3(?:-protobuf)?\/cursor|v[123]|v3-protobuf|version)$/;
 /**
  * Matches the incorrect paths that a client requests when its database URL lacks the trailing slash. These
  * paths do not collide with any API route, even if a database is named `v2`.
@@ -51,6 +52,17 @@ const PATH_WITHOUT_SLASH = /^\/v1\/databases\/(?:v[23]|v3-protobuf)\/(?:pipeline
 /** The base URL, which accepts WebSocket upgrades and `POST` requests with statements in plain JSON. */
 const BASE_PATH = /^\/(?:v1\/databases\/([^/]+)\/?)?$/;
 const DATABASE_DEFAULT = "main";
+
+const HEALTH_PATH = /^(?:\/v1\/databases\/[^/]+)?\/\/?health$/;
+const HEALTHY: HttpResponse = { status: 200, headers: [], body: [] };
+
+/** Serves the libSQL server's health check. Like `/livez`, it needs no token and shows only that the node is running. */
+export const HEALTH_CHECK: HttpExtension = {
+  name: "hrana",
+  isPublic: true,
+  serve: ({ method, path }) =>
+    (method === "GET" || method === "HEAD") && HEALTH_PATH.test(path) ? HEALTHY : undefined,
+};
 
 /** Serves libSQL's Hrana protocol over HTTP, on the API port. */
 export class HranaHttp implements HttpExtension {
@@ -143,17 +155,15 @@ export class HranaHttp implements HttpExtension {
       rejectEndUser(principal, "use this protocol");
       const database = databaseOf(request, segment);
       const decode = PROTOBUF_REQUESTS[endpoint];
-      const body = decode === undefined
-        ? await readValue(request, LIMITS.requestBodyBytesMax, space, VALUES)
-        : await readProtobuf(request, space, decode);
+      const body =
+        await (decode === undefined ? readJson(request, space) : readProtobuf(request, space, decode));
       const client = followsMoves(request) ? principal : this.#service.relayed(principal, request);
       const driver = driverOf(request);
-      const message = toMessage(endpoint, body);
-      const json = await this.#service.handle(
-        { database, principal: client, ...driver?.readsAllRows ? withAllRows(message) : message },
-        request.signal,
-        request,
-      );
+      const asked = toMessage(endpoint, body);
+      const message = { database, principal: client, ...driver?.readsAllRows ? withAllRows(asked) : asked };
+      const json = await this.#service.handle(message, request.signal, request).catch(async (error) => {
+        throw message.kind === "execute" ? await this.#service.styled(error, message) : error;
+      });
       if (decode !== undefined) return await protobufResponse(endpoint, joinJson(json));
       const response = driver?.omitsPadding ? [withoutPadding(joinJson(json))] : json;
       return endpoint === "v3/cursor"
@@ -167,6 +177,22 @@ export class HranaHttp implements HttpExtension {
 
 function jsonResponse(json: Json): HttpResponse {
   return { status: 200, headers: [JSON_HEADER], body: json.map(encodeUnlessAscii) };
+}
+
+/** A browser sends at least one of these with every POST, and a page cannot remove them all. */
+const BROWSER_HEADERS = ["origin", "referer", "sec-fetch-site"];
+
+/**
+ * Some drivers set no content type, so `fetch` labels their JSON as `text/plain`. That type needs no CORS preflight,
+ * so it is rejected if a web page may have sent it.
+ */
+function readJson(request: HttpRequest, space: BodySpace): unknown {
+  const { headers } = request;
+  const isPlainText = mediaType(headers.get("content-type")) === "text/plain" &&
+    !BROWSER_HEADERS.some((name) => headers.has(name));
+  return isPlainText
+    ? readBody(request, LIMITS.requestBodyBytesMax, space, VALUES.json)
+    : readValue(request, LIMITS.requestBodyBytesMax, space, VALUES);
 }
 
 /** Decoders for the endpoints that use Protocol Buffers. */
@@ -234,7 +260,8 @@ function withAllRows(message: Request): Request {
  * error response treats its stream as lost.
  */
 function failure(error: unknown, toBody: (error: HranaError) => object = (same) => same): HttpResponse {
-  const status = error instanceof NodeError ? HTTP_STATUS[error.code] : HTTP_STATUS.internal;
+  const cause = error instanceof HranaFailure ? error.cause : error;
+  const status = cause instanceof NodeError ? HTTP_STATUS[cause.code] : HTTP_STATUS.internal;
   const headers = [JSON_HEADER, ...routeHeaders(error)];
   return { status, headers, body: utf8([JSON.stringify(toBody(toHranaError(error)))]) };
 }

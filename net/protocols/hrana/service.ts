@@ -18,6 +18,7 @@ import { mayCommit, onlyReads } from "./may_commit.ts";
 import { type NativeClient, NativeClients } from "./native_clients.ts";
 import { driverOf } from "./drivers.ts";
 import { joinJson, type Json, Stream } from "./stream.ts";
+import { errorStyleOf } from "./error_styles.ts";
 import { HranaFailure } from "./errors.ts";
 import { FleetStreams } from "./fleet_streams.ts";
 import { ClosingStreams } from "./closing_streams.ts";
@@ -28,7 +29,6 @@ import { revivedState, StreamLost } from "./lost_streams.ts";
 import type { StreamState } from "./stream_state.ts";
 import type { Step } from "./steps.ts";
 import { streamExpired, StreamTable, type TakenStream } from "./stream_table.ts";
-import { RELEASE_SETTINGS } from "../../common/compatibility_table.ts";
 import { Drain } from "../../server/waits/drain.ts";
 import { pipelineResponse, streamFields } from "./responses.ts";
 import { RowCursors } from "./row_cursors.ts";
@@ -156,6 +156,13 @@ export class HranaService {
       return await this.#natives.serve(http, switchOwnerOf(message, kind), baton, respond);
     }
     return await this.#tracked(message, () => this.#routeOrRevive(message, signal));
+  }
+
+  /** Styles the error of a whole request. The node that ran the request could pass on only the plain error. */
+  styled(error: unknown, message: HranaMessage): Promise<unknown> {
+    const { database, request } = message;
+    const sql = "stmt" in request ? request.stmt.sql : undefined;
+    return errorStyleOf(this.#access.compatibility, database)(error, sql);
   }
 
   /**
@@ -471,11 +478,7 @@ export class HranaService {
       })
       : new Session(node, database, options);
     const cursors = new RowCursors({ node, responses, signal: NEVER, clock: this.#clock });
-    return new Stream(session, client, this.memory, cursors, async () => {
-      await compatibility.refresh(database);
-      return compatibility.get(database, "libsqlUniqueCode") ??
-        RELEASE_SETTINGS[compatibility.release(database)]?.libsqlUniqueCode ?? undefined;
-    });
+    return new Stream(session, client, this.memory, cursors, errorStyleOf(compatibility, database));
   }
 }
 

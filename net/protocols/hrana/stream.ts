@@ -14,7 +14,8 @@ import { Session } from "../../server/sessions/session.ts";
 import type { Principal } from "../../common/principal.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/temporary_names.ts";
-import { followsCanceled, type HranaError, isDuplicateKey, toHranaError, withPrimaryCode } from "./errors.ts";
+import type { StyleError } from "./error_styles.ts";
+import { BAD_REQUESTS, followsCanceled, type HranaError, toHranaError } from "./errors.ts";
 import { GuardedSession } from "./guarded_session.ts";
 import { endsTransaction, isInsert, isQuery, mayOutlastStream, sqlOf, type TextOrId } from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
@@ -37,7 +38,7 @@ const PLAIN_BEGIN = /^BEGIN(?:\s+DEFERRED)?(?:\s+TRANSACTION)?\s*;?$/i;
 export class Stream {
   readonly #session: Session;
   readonly #client: { user?: Principal["user"] };
-  readonly #uniqueCode: () => Promise<string | undefined>;
+  readonly #styled: StyleError;
   readonly #pending: PendingResponses;
   readonly #storedSql: StoredSql;
   readonly #cursors: RowCursors;
@@ -56,6 +57,7 @@ export class Stream {
   #fenced: NodeError | undefined;
   /** Whether another stream could run the current request again, starting from the request's baton. */
   #isRepeatable = true;
+  #isOwnClient = false;
   /** Whether a statement of the current request was committed. */
   #hasCommitted = false;
   /** Whether the last statement was a plain BEGIN. Python's and Go's drivers send it in a request of its own. */
@@ -82,16 +84,15 @@ export class Stream {
 
   /**
    * @param client the principal that the session's node reads on every call; the stream updates its user
-   * @param uniqueCode returns the configured error code for a duplicate key
    */
   constructor(
     session: Session,
     client: Principal,
     memory: ClientMemory,
     cursors: RowCursors,
-    uniqueCode: () => Promise<string | undefined>,
+    styled: StyleError,
   ) {
-    this.#uniqueCode = uniqueCode;
+    this.#styled = styled;
     this.#session = session;
     this.#client = client;
     this.#cursors = cursors;
@@ -148,6 +149,7 @@ export class Stream {
 
   /** See `GuardedSession.isOwnClient`. */
   markOwnClient(): void {
+    this.#isOwnClient = true;
     if (this.#session instanceof GuardedSession) this.#session.isOwnClient = true;
   }
 
@@ -416,8 +418,13 @@ export class Stream {
 
   async #run(stmt: Stmt, signal: CancelSignal, format?: string, isSpooled?: boolean): Promise<EncodedFields> {
     this.#requireFreeSpace();
-    const statement = onlyStatement(this.#textOf(stmt));
-    return await this.#runCounted(statement, parametersOf(stmt), signal, format, isSpooled);
+    let statement: StatementText, parameters: SqlParameters;
+    try {
+      [statement, parameters] = [onlyStatement(this.#textOf(stmt)), parametersOf(stmt)];
+    } catch (error) {
+      throw await this.#styled(error, stmt.sql);
+    }
+    return await this.#runCounted(statement, parameters, signal, format, isSpooled);
   }
 
   /** Adds the size of the result to `responseBytes`. */
@@ -456,6 +463,7 @@ export class Stream {
     const options = {
       format,
       isSpooled,
+      readsAfterAbort: !this.#isOwnClient,
       endsInRequest: () => endsInRequest(statement, this.#restOfRequest(later)),
     };
     if (this.wasCanceled && statement.kind !== "rollback") throw followsCanceled();
@@ -472,9 +480,7 @@ export class Stream {
       const error = this.#hasCommitted ? afterCommits(cause) : cause;
       if (isFenced(error)) [this.#fenced, this.#isRepeatable] = [error, wasRepeatable];
       this.wasCanceled ||= error instanceof NodeError && error.code === "cancelled";
-      throw isDuplicateKey(error) && await this.#uniqueCode() === "SQLITE_CONSTRAINT"
-        ? withPrimaryCode(error)
-        : error;
+      throw await this.#styled(error, statement.text);
     });
   }
 
@@ -514,9 +520,9 @@ export class Stream {
     const { parameters, columns, isExplain, isReadOnly } = await this.#session.describe(
       onlyStatement(sql),
       signal,
-    ).catch((error) => {
+    ).catch(async (error) => {
       if (isFenced(error)) this.#fenced = error;
-      throw error;
+      throw await this.#styled(error, undefined);
     });
     return {
       params: parameters.map((name) => ({ name })),
@@ -591,16 +597,14 @@ function outcomeOf({ outcome, isInsert }: EncodedFields & { readonly isInsert?: 
 function onlyStatement(sql: string): StatementText {
   const statements = clientStatementsOf(sql);
   const first = statements.next();
-  if (first.done) throw badRequest("the SQL contains no statement");
-  if (!statements.next().done) {
-    throw badRequest("the SQL contains several statements; send them separately or as a sequence");
-  }
+  if (first.done) throw badRequest(BAD_REQUESTS.noStatement);
+  if (!statements.next().done) throw badRequest(BAD_REQUESTS.manyStatements);
   return first.value;
 }
 
 function parametersOf({ args = [], named_args: named = [] }: Stmt): SqlParameters {
   if (named.length === 0) return args.map(toParameter);
-  if (args.length > 0) throw badRequest("pass arguments either by position or by name");
+  if (args.length > 0) throw badRequest(BAD_REQUESTS.mixedArguments);
   return Object.fromEntries(named.map(({ name, value }) => [name, toParameter(value)]));
 }
 
@@ -617,7 +621,11 @@ function toParameter(value: Value): SqlParameter {
     case "text":
       return value.value;
     case "blob":
-      return Uint8Array.fromBase64(value.base64);
+      try {
+        return Uint8Array.fromBase64(value.base64);
+      } catch {
+        throw badRequest("a blob is not valid base64; use the standard alphabet, with or without padding");
+      }
   }
 }
 

@@ -549,6 +549,7 @@ const Compatibility = z.strictObject({
   libsql_unique_code: z.string().nullable(),
   release: z.string().optional(),
   mysql_unmarked_tables: z.string().optional(),
+  libsql_errors: z.string().optional(),
 });
 export const CompatibilityList = z.strictObject({ settings: z.array(Compatibility) });
 export const SetCompatibilityAnswer = z.strictObject({ index: Index });

@@ -13,6 +13,7 @@ import type { SqlParameters } from "../../../core/sql/values.ts";
 import {
   isSqlMode,
   KEPT_RELEASES,
+  LIBSQL_ERRORS,
   LIBSQL_UNIQUE_CODES,
   MYSQL_DIALECTS,
   MYSQL_UNMARKED_TABLES,
@@ -368,6 +369,7 @@ export const SetCompatibilityRequestBody = z.strictObject({
   libsql_unique_code: z.enum(LIBSQL_UNIQUE_CODES).nullable().optional(),
   release: z.enum(KEPT_RELEASES).nullable().optional(),
   mysql_unmarked_tables: z.enum(MYSQL_UNMARKED_TABLES).nullable().optional(),
+  libsql_errors: z.enum(LIBSQL_ERRORS).nullable().optional(),
   timeout_ms: TimeoutMs,
 });
 

@@ -4,7 +4,11 @@ import { drawClusterId } from "../../../core/base/history/cluster_lineage.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SettingsNode } from "../../../tests/support/settings_node.ts";
-import { type CompatibilityChange, compatibilityWrites } from "../../common/compatibility_table.ts";
+import {
+  type CompatibilityChange,
+  compatibilityWrites,
+  SELECT_COMPATIBILITY,
+} from "../../common/compatibility_table.ts";
 import { CompatibilitySettings } from "./compatibility.ts";
 
 function open() {
@@ -17,7 +21,9 @@ function open() {
   /** Refreshes the settings, and returns the read level of each reload. */
   const refresh = async () => {
     await settings.refresh();
-    return node.queries.splice(0).filter((_, at) => at % 2 === 0).map(({ level }) => level);
+    return node.queries.splice(0).filter((_, at) => at % SELECT_COMPATIBILITY.length === 0).map(({ level }) =>
+      level
+    );
   };
   return { node, clock, events, settings, set, refresh, [Symbol.dispose]: () => node.close() };
 }
@@ -99,7 +105,7 @@ Deno.test("CompatibilitySettings stores an older cluster's release, and again if
   settings.keep(
     () => (identified++, Promise.resolve({ release: "0.2", mysqlDialect: "sqlite", mysqlSqlMode: "" })),
   );
-  strictEqual(node.queries.length, 2, "the first read starts immediately");
+  strictEqual(node.queries.length, SELECT_COMPATIBILITY.length, "the first read starts immediately");
   deepStrictEqual(await refresh(), ["stale", "linearizable", "stale"]);
   deepStrictEqual(
     [settings.release(), settings.get("a", "mysqlDialect"), settings.get("a", "mysqlSqlMode")],

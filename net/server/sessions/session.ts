@@ -92,6 +92,11 @@ export interface RunOptions {
   readonly isSpooled?: boolean | undefined;
   /** False for a query that reads no table's rows. With `defersSnapshot`, it does not start the snapshot. */
   readonly readsRows?: boolean | undefined;
+  /**
+   * Whether a query runs alone after an error has ended the transaction. A libSQL driver then sees autocommit mode,
+   * and sends no ROLLBACK. Writes still fail, so that the rest of the transaction cannot commit.
+   */
+  readonly readsAfterAbort?: boolean | undefined;
   /** For BEGIN, the isolation of this transaction and of later ones that specify none. */
   readonly isolation?: Isolation | undefined;
   /**
@@ -353,7 +358,7 @@ export class Session {
         if (this.#running.readsRows === false && this.#isBeforeSnapshot && !this.#asksForState(text)) {
           return andThen(this.#ask(this.#queryOf(bound, signal)), this.#withSpace);
         }
-        if (isBegun) return andThen(this.#runInTransaction(statement, parameters, signal), this.#withSpace);
+        if (isBegun) return andThen(this.#queryAfterBegin(statement, parameters, signal), this.#withSpace);
         if (this.#asksForState(text)) return this.#write(bound);
         if (keyword === "PRAGMA" && concurrentSwitch(text) !== undefined) {
           return this.#write(bound);
@@ -597,6 +602,19 @@ export class Session {
       // Some statements, such as certain PRAGMAs, turn out to be writes only when they run.
       if (error instanceof NodeError && error.code === "read_only") return this.#write(statement);
       throw error;
+    });
+  }
+
+  #queryAfterBegin(
+    statement: StatementText,
+    parameters: SqlParameters,
+    signal?: CancelSignal,
+  ): MaybePromise<EncodedFields> {
+    const runsAlone = this.transaction.phase === "aborted" && this.#running.readsAfterAbort === true &&
+      !this.#asksForState(statement.text);
+    if (!runsAlone) return this.#runInTransaction(statement, parameters, signal);
+    return catching(() => this.#ask(this.#queryOf(bind(statement, parameters), signal)), (error) => {
+      throw error instanceof NodeError && error.code === "read_only" ? transactionLost() : error;
     });
   }
 

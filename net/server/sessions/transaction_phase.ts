@@ -7,7 +7,7 @@ import { assert } from "../../../core/base/assert.ts";
  * - `open`: statements run in the transaction.
  * - `aborted`: a statement failed and rolled the transaction back. As in SQLite, the session is back in autocommit
  * mode, and settings take effect. Other statements fail until the client sends ROLLBACK, COMMIT or BEGIN, so that the
- * rest of the transaction cannot commit alone.
+ * rest of the transaction cannot commit alone. See `RunOptions.readsAfterAbort` for the exception.
  * - `lost`: like `aborted`, but the transaction ended between two statements, together with the previous session. The
  * client may still rely on SQLite ignoring `PRAGMA foreign_keys` inside a transaction, so that fails too.
  * - `closed`: every statement fails.

@@ -27,6 +27,7 @@ const ROWS_PER_BATCH = {
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,
+  compatibility_3: 500,
 } as const;
 
 interface CopyOptions {

@@ -1,5 +1,6 @@
 /** Restores all databases, tokens and quotas from an archive. The cluster then takes over the archive. */
 import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
+import { COMPATIBILITY_TABLES } from "../../../common/compatibility_table.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { isFromOtherLog } from "../../../../core/base/history/index_range.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
@@ -150,8 +151,7 @@ async function restoreSettings(
   context: ClientContext,
 ): Promise<void> {
   const quotas = await copySettings(settings.path, "quotas", { replace }, context);
-  await copySettings(settings.path, "compatibility", { replace }, context);
-  await copySettings(settings.path, "compatibility_2", { replace }, context);
+  for (const table of COMPATIBILITY_TABLES) await copySettings(settings.path, table, { replace }, context);
   await copySettings(settings.path, RECORD_TABLE, { replace }, context);
   await copySettings(settings.path, REVOKED_TABLE, {}, context);
   await copySettings(settings.path, USED_NAMES_TABLE, {}, context);

@@ -19,6 +19,7 @@ export async function listCompatibility(exchange: Exchange): Promise<HttpRespons
     libsql_unique_code: row.libsqlUniqueCode,
     ...row.release && { release: row.release },
     ...row.mysqlUnmarkedTables && { mysql_unmarked_tables: row.mysqlUnmarkedTables },
+    ...row.libsqlErrors && { libsql_errors: row.libsqlErrors },
   }));
   return exchange.respond(200, { settings } satisfies ResponseBody<"CompatibilityList">);
 }

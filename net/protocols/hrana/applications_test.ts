@@ -1,0 +1,174 @@
+/** Tests what applications need in order to start, through a follower's HTTP handler. */
+import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { bodyText, request, type RequestParts } from "../../../tests/support/http_fixture.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { openAccess } from "../../../tests/support/open_access.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { createApp } from "../../server/http/app.ts";
+import { HEALTH_CHECK, HranaHttp } from "./http.ts";
+import { HranaService } from "./service.ts";
+
+const BASE = "/v1/databases/app/";
+const TOKEN = "a-token";
+const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
+
+async function start() {
+  const cluster = await NodeCluster.start(2);
+  const { clock } = cluster.network;
+  const services: HranaService[] = [];
+  const [, follower] = cluster.members.map(({ node }) => {
+    const access = openAccess(node, clock, TOKEN);
+    services.push(new HranaService(node, access, true, clock, new SeededRandom(1)));
+    return createApp({
+      clock,
+      access,
+      version: "0",
+      extensions: [new HranaHttp(services.at(-1)!, "0"), HEALTH_CHECK],
+    });
+  });
+  const send = async (parts: RequestParts) => {
+    const headers = { authorization: `Bearer ${TOKEN}`, ...parts.headers };
+    const response = await cluster.finish(Promise.resolve(follower!(request({ ...parts, headers }))));
+    const text = await bodyText(response);
+    return { status: response.status, body: text === "" ? undefined : JSON.parse(text) };
+  };
+  const post = (target: string, body: object) => send({ target, body: JSON.stringify(body) });
+  return {
+    send,
+    post,
+    /** Returns each request's first value, its rowid if it has no rows, or its error. */
+    async run(requests: (string | object)[], fields = {}): Promise<unknown[]> {
+      const list = requests.map((each) => typeof each === "string" ? execute(each) : each);
+      const { body } = await post(`${BASE}v3/pipeline`, {
+        ...fields,
+        requests: [...list, { type: "close" }],
+      });
+      return list.map((_, at) => {
+        const { error, response } = body.results[at];
+        if (error !== undefined) return `${error.code}: ${error.message}`;
+        return response.result.rows[0]?.[0].value ?? response.result.last_insert_rowid;
+      });
+    },
+    async set(settings: object): Promise<void> {
+      equal((await post("/v1/compatibility", { database: "app", ...settings })).status, 200);
+      // The follower applies a setting once it has received it.
+      await post("/v1/databases/_walraft/query", { sql: "SELECT 1" });
+    },
+    async [Symbol.asyncDispose]() {
+      for (const service of services) await cluster.finish(service.close());
+      await cluster.close();
+    },
+  };
+}
+
+Deno.test("a query on a missing database names the table, in the selected style", async () => {
+  await using app = await start();
+  const check = async (expected: string): Promise<void> => {
+    const sql = "SELECT (SELECT max(id) FROM migrations)";
+    deepStrictEqual(
+      await app.run([sql, { type: "describe", sql }, { type: "sequence", sql }]),
+      Array(3).fill(expected),
+    );
+    deepStrictEqual(await app.run(["BEGIN", sql, "SELECT 1"]), [null, expected, "1"]);
+    const { status, body } = await app.post(`${BASE}v1/execute`, { stmt: { sql } });
+    deepStrictEqual([status, `${body.code}: ${body.message}`], [404, expected]);
+  };
+  await check("DATABASE_NOT_FOUND: There is no database app: no such table: migrations");
+  equal((await app.post("/v1/compatibility", { database: "*", libsql_errors: "libsql" })).status, 200);
+  await app.post("/v1/databases/_walraft/query", { sql: "SELECT 1" });
+  await check("SQLITE_UNKNOWN: SQLite error: no such table: migrations");
+});
+
+Deno.test("the code for a duplicate key overrides the style of errors, which overrides the release", async () => {
+  await using app = await start();
+  await app.run(["CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)"]);
+  const codes = async (settings: object): Promise<string[]> => {
+    await app.set({ libsql_errors: null, libsql_unique_code: null, release: null, ...settings });
+    const sql = "INSERT INTO t VALUES (1)";
+    const results = await app.run([sql, "DELETE FROM missing"]);
+    const { body } = await app.post(`${BASE}v1/execute`, { stmt: { sql } });
+    equal(`${body.code}: ${body.message}`, results[0]);
+    return results.map((result) => `${result}`.split(":")[0]!);
+  };
+  const unique = "SQLITE_CONSTRAINT_UNIQUE";
+  deepStrictEqual(await codes({}), [unique, "SQLITE_ERROR"]);
+  deepStrictEqual(await codes({ libsql_errors: "walraft" }), [unique, "SQLITE_ERROR"]);
+  deepStrictEqual(await codes({ release: "0.2" }), ["SQLITE_CONSTRAINT", "SQLITE_ERROR"]);
+  deepStrictEqual(await codes({ libsql_errors: "libsql" }), ["SQLITE_CONSTRAINT", "SQLITE_UNKNOWN"]);
+  deepStrictEqual(await codes({ libsql_errors: "libsql", libsql_unique_code: unique }), [
+    unique,
+    "SQLITE_UNKNOWN",
+  ]);
+
+  const { body: { results: [{ error }] } } = await app.post(`${BASE}v3/pipeline`, {
+    requests: [execute("SELEC")],
+  });
+  deepStrictEqual(
+    [error.code, error.error.code],
+    ["SQL_PARSE_ERROR", "sql_error"],
+    "walraft's client reads its own error",
+  );
+  equal((await app.send({ target: "/v1/compatibility" })).body.settings[0].libsql_errors, "libsql");
+});
+
+Deno.test("after an aborted transaction, a driver can read but not write until it ends the transaction", async () => {
+  await using app = await start();
+  await app.run(["CREATE TABLE t (a UNIQUE)"]);
+  const abort = ["BEGIN", "INSERT INTO t VALUES (1)", "INSERT OR ROLLBACK INTO t VALUES (1)"];
+  const count = "SELECT count(*) FROM t";
+  const rejected = ["INSERT INTO t VALUES (2)", "PRAGMA user_version = 1", "SELECT changes()", "COMMIT"];
+  const results = (await app.run([...abort, count, ...rejected, count, "PRAGMA user_version"])).slice(
+    abort.length,
+  );
+  deepStrictEqual(
+    results.map((result) => `${result}`.split(":")[0]),
+    ["0", ...rejected.map(() => "SQLITE_ABORT"), "0", "0"],
+  );
+  match(`${(await app.run([...abort, count], { walraft_client: true })).at(-1)}`, /^SQLITE_ABORT/);
+});
+
+Deno.test("only an insert reports a rowid of 0", async () => {
+  await using app = await start();
+  const results = await app.run([
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, a)",
+    "INSERT INTO t (id) VALUES (0)",
+    "REPLACE INTO t (id) VALUES (0)",
+    "WITH c AS (SELECT 0) INSERT OR REPLACE INTO t (id) SELECT * FROM c",
+    "WITH c AS (SELECT 0) UPDATE t SET a = replace('into', 'i', '')",
+    "UPDATE t SET a = 1",
+  ]);
+  deepStrictEqual(results, [null, "0", "0", "0", null, null]);
+});
+
+Deno.test("plain text is accepted only on libSQL's routes, and never from a web page", async () => {
+  await using app = await start();
+  const statusOf = async (path: string, body: object, more = {}): Promise<number> => {
+    const headers = { "content-type": "text/plain;charset=UTF-8", ...more };
+    return (await app.send({ target: BASE + path, body: JSON.stringify(body), headers })).status;
+  };
+  const routes = {
+    "v2/pipeline": { requests: [{ type: "close" }] },
+    "/v3/pipeline": { requests: [{ type: "close" }] },
+    "v1/execute": { stmt: { sql: "SELECT 1" } },
+    "": { statements: ["SELECT 1"] },
+  };
+  for (const [path, body] of Object.entries(routes)) {
+    // Node's fetch sends this header, but none of the others.
+    equal(await statusOf(path, body, { "sec-fetch-mode": "cors" }), 200, path);
+    for (const name of ["origin", "referer", "sec-fetch-site"]) {
+      equal(await statusOf(path, body, { [name]: "null" }), 415);
+    }
+  }
+  equal(await statusOf("execute", { sql: "SELECT 1" }), 415);
+});
+
+Deno.test("the health check needs no token, and reveals no database", async () => {
+  await using app = await start();
+  const statusOf = async (method: string, target: string) =>
+    (await app.send({ method, target, headers: { authorization: "" } })).status;
+  for (const target of ["/health", `${BASE}health`, `${BASE}/health`]) {
+    deepStrictEqual([await statusOf("GET", target), await statusOf("HEAD", target)], [200, 200]);
+    equal(await statusOf("POST", target), 401);
+  }
+  equal(await statusOf("GET", "/v1/databases/health"), 401);
+});

@@ -89,14 +89,14 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/node/": "cluster/bootstrap cluster/serving_ cluster/shutdown clients/restarts embedded/",
   "net/options/": "net/cli/ cluster/older_clients cluster/upgrade_lenient",
   "net/peer/": "contracts/ cluster/member_tls cluster/secrets cluster/upgrade_simultaneous",
-  "net/protocols/dqlite/": "dqlite/",
+  "net/protocols/dqlite/": "dqlite/ clients/values",
   "net/protocols/grpsqlite/": "grpsqlite/",
   "net/protocols/hrana/": `net/client/transactions/ clients/embedded_replica clients/libsql clients/python
-    cluster/upgrade_libsql`,
+    clients/values cluster/upgrade_libsql libsql/`,
   "net/protocols/line/": "cluster/line",
   "net/protocols/mount/": "mount/ cluster/mount_",
   "net/protocols/mysql/": `net/protocols/mysql/ mysql/ clients/migrations clients/mysql clients/wordpress
-    cluster/mysql_upgrade`,
+    clients/values cluster/mysql_upgrade`,
   "net/server/": "cluster/limits cluster/older_clients",
   "net/server/access/": "clients/teams cluster/access cluster/rotation cluster/tenants cluster/upgrade_teams",
   "net/server/http/":

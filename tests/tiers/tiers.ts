@@ -38,7 +38,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],
   [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "extended", runs: "alone" }],
   [
-    /^tests\/(archive|build|clients|cluster|embedded|grpsqlite|isolation|mount|mysql\/differential)\/.*_test\.ts$/,
+    /^tests\/(archive|build|clients|cluster|embedded|grpsqlite|isolation|libsql|mount|mysql\/differential)\/.*_test\.ts$/,
     CI,
   ],
   [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],

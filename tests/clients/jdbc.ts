@@ -8,7 +8,7 @@ export const JDBC_DRIVERS = [
   { name: "mysql-connector-j", group: "com.mysql", version: "9.4.0", scheme: "mysql" },
   { name: "mariadb-java-client", group: "org.mariadb.jdbc", version: "3.5.6", scheme: "mariadb" },
 ] as const;
-const PROGRAMS = ["MysqlCall", "MysqlClient", "MysqlFailover"];
+const PROGRAMS = ["MysqlCall", "MysqlClient", "MysqlFailover", "MysqlValues"];
 
 /** The downloads run one at a time, because Maven does not lock its local repository. */
 async function downloadDrivers(directory: string): Promise<void> {

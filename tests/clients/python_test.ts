@@ -4,15 +4,8 @@ import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { walraft } from "../cluster/run_walraft.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { isMissing } from "../support/installed_program.ts";
-import { installWith, run } from "./foreign_programs.ts";
+import { GUIDE_PACKAGES, installWith, run } from "./foreign_programs.ts";
 
-const PACKAGES = [
-  "turso-serverless==0.1.0",
-  "sqlalchemy-dqlite==0.8.0",
-  "SQLAlchemy==2.1.10",
-  "alembic==1.20.1",
-  "PyMySQL==1.2.4",
-];
 const read = (path: string): string => Deno.readTextFileSync(new URL(path, import.meta.url));
 
 Deno.test({
@@ -22,7 +15,7 @@ Deno.test({
     version: /Python 3\.13/,
   }),
   async fn() {
-    const python = await installWith("python3.13", ...PACKAGES);
+    const python = await installWith("python3.13", ...GUIDE_PACKAGES);
     if (python === undefined) return;
     await using cluster = await ProcessCluster.empty([
       "--exit-with-parent",

@@ -25,7 +25,8 @@ Deno.test("the call socket's name and limits match version 1", () => {
     [CALLS_PATH, CALLS_PROTOCOL, CALL_LIMITS],
     ["/v1/calls", "walraft-calls1", {
       messageBytesMax: 131_072,
-      callsMax: 1_024,
+      // Either end may have a lower limit, because a declined call uses HTTP.
+      callsMax: 16_384,
       statementsMax: 256,
       statementsBytesMax: 131_072,
     }],

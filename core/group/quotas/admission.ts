@@ -151,9 +151,14 @@ export class Admission {
   }
 }
 
+/** The error has no stack trace, whose capture would be a large part of a rejection's cost. */
 function overloaded(kind: Kind, subject: string, count: number): NodeError {
-  return new NodeError(
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  const error = new NodeError(
     "queue_full",
     `Cannot run the ${kind}: ${subject} is overloaded, with ${count} requests in progress; try again later`,
   );
+  Error.stackTraceLimit = stackTraceLimit;
+  return error;
 }

@@ -258,7 +258,9 @@ export class CallRunner {
     progress.queued = queue && { queue, place: place! };
     try {
       for (;;) {
-        if (place?.state === "socket") queue!.leaveSocket(place, call.skipsQueue === true);
+        if (place?.state === "socket" || place?.state === "paused") {
+          queue!.leaveSocket(place, call.skipsQueue === true);
+        }
         if (place?.state === "waiting" && !await queue!.wait(place, signal) && !signal.aborted) {
           throw timedOut(progress, progress.cluster.topology.urls, QUEUE_HINT);
         }
@@ -428,7 +430,7 @@ export class CallRunner {
 
   /** Records a failure, then either waits until the next attempt is due or throws the final error. */
   async #afterFailure(url: string, error: WalraftError, progress: Progress): Promise<void> {
-    const { call, cluster, signal } = progress;
+    const { call, cluster, signal, queued } = progress;
     progress.lastFailure = error;
     if (call.isWrite && error.mayHaveCommitted) progress.mayHaveCommitted = true;
     const hasTimedOut = error.code === "timeout" && this.#remainingMs(progress) <= 0;
@@ -451,7 +453,16 @@ export class CallRunner {
     const missedNode = isUnsent(error.cause, true) || (isUnusable && !error.mayHaveCommitted);
     const isLast = call.repeat === "if_unsent" ? freshNodes === 0 || !missedNode : call.repeat === "never";
     if (isOutage(error) && nowMs - progress.startMs < this.#outageMs(call)) progress.outageAttempts++;
-    const plan = planRetry({ code: error.code, retry: error.retry, namedNewLeader, isOlder, isUnusable }, {
+    const isOverloaded = error.code === "queue_full" && queued !== undefined && queued.queue.isStrained;
+    const failed = {
+      code: error.code,
+      retry: error.retry,
+      namedNewLeader,
+      isOlder,
+      isUnusable,
+      isOverloaded,
+    };
+    const plan = planRetry(failed, {
       repeatable: call.repeat === "always",
       attempts: progress.attempts,
       attemptsMax: isLast ? 1 : this.#options.attemptsMax + progress.outageAttempts,
@@ -469,6 +480,8 @@ export class CallRunner {
     if (plan.pauseMs === 0) return;
     // After the backoff, every node may be tried again.
     progress.tried = [];
+    // Otherwise, rejected calls would fill the queue's places, and the others would start too late to finish.
+    if (isOverloaded) queued.queue.pause(queued.place);
     await this.runtime.sleep(plan.pauseMs, signal);
   }
 

@@ -4,6 +4,8 @@ import type { ErrorDetails, Retry } from "../../../core/base/errors.ts";
 /** The maximum backoff before jitter. An election takes about a second. */
 const PAUSE_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 50;
+/** An overload lasts for seconds, and quick retries would multiply it. They skip this many doublings of the backoff. */
+const OVERLOAD_STEPS = 3;
 
 export interface FailedAttempt {
   readonly code: string;
@@ -14,6 +16,8 @@ export interface FailedAttempt {
   readonly isOlder?: boolean;
   /** Whether the call will not try this URL again. See `isUnusableUrl`. */
   readonly isUnusable?: boolean;
+  /** Whether the node's queue is full, and calls are piling up in the client too. */
+  readonly isOverloaded?: boolean;
 }
 
 export interface RetryState {
@@ -110,7 +114,8 @@ export function planRetry(failed: FailedAttempt, state: RetryState): RetryPlan {
   if (state.attempts >= state.attemptsMax) return { again: false, reason: "attempts" };
   const immediately = state.freshNodes > 0 &&
     (needsOtherNode || failed.namedNewLeader || isNodeSpecific(failed.code));
-  const pause = immediately ? 0 : pauseMs(state.attempts, state.random);
+  const steps = state.attempts + (failed.isOverloaded ? OVERLOAD_STEPS : 0);
+  const pause = immediately ? 0 : pauseMs(steps, state.random);
   if (state.elapsedMs + pause >= state.timeoutMs) return { again: false, reason: "time" };
   return { again: true, pauseMs: pause };
 }

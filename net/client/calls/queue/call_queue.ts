@@ -3,7 +3,6 @@
  * running calls grows if they are too slow for the waiting ones to finish in time. Each call's timeout limits its
  * time in the queue, and so the queue's length. Reads and each database's writes have their own lanes, which take turns.
  */
-import { CALL_LIMITS } from "../../../common/call_messages.ts";
 import { PROBE_AFTER_MS } from "../probe.ts";
 import type { Runtime } from "../runtime.ts";
 import { onAbort } from "../signals.ts";
@@ -15,6 +14,8 @@ type Timers = Pick<Runtime, "nowMs" | "startTimer" | "pool">;
 
 /** Enough to keep a cluster busy. Idle connections to three nodes still fit in 1,024 file descriptors. */
 export const CONNECTIONS = 192;
+/** The usual limit on running calls, including those on sockets. */
+export const CALLS = 1_024;
 /**
  * The places beyond the limit for lanes that have few running calls. A lane gets one while it runs fewer calls than are
  * left, so the first lane can take half of them, and the next a quarter. Reads can always run half this many calls.
@@ -156,6 +157,17 @@ export class CallQueue {
     this.#admit();
   }
 
+  /** Whether waiting calls have been in danger of timing out. */
+  get isStrained(): boolean {
+    return this.#extra > 0;
+  }
+
+  /** Lets another call run while this one pauses. It must call `leaveSocket` before its next attempt. */
+  pause(place: Place): void {
+    this.#move(place, "paused");
+    this.#admit();
+  }
+
   /** Prepares another attempt, which may need a connection. The call may then have to `wait`. */
   leaveSocket(place: Place, skipsQueue: boolean): void {
     if (skipsQueue || this.#hasConnection) return this.#move(place, "connection");
@@ -185,7 +197,7 @@ export class CallQueue {
   }
 
   get #hasSpace(): boolean {
-    return this.#hasConnection && this.#running < CALL_LIMITS.callsMax + this.#extra;
+    return this.#hasConnection && this.#running < CALLS + this.#extra;
   }
 
   /** Whether a read may start, however many writes are blocked. */

@@ -3,6 +3,8 @@ import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { ManualRuntime } from "../../../../tests/support/manual_runtime.ts";
 import { answer } from "../../../../tests/support/scripted_node.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import { toErrorBody } from "../../../common/error_body.ts";
 import { Client } from "../../client.ts";
 import { CallQueues, CONNECTIONS, RESERVE } from "./call_queue.ts";
 import { connectionsMax } from "./open_files.ts";
@@ -56,6 +58,30 @@ Deno.test("slow calls get more connections if they would otherwise time out", as
     await s.finish(s.burst(2 * CONNECTIONS));
     if (latencyMs < 500) equal(s.node.openMax, CONNECTIONS);
   }
+});
+
+Deno.test("an overloaded node's rejections neither delay the waiting calls nor multiply", async () => {
+  const s = open(100);
+  const { fetch } = s.runtime;
+  let attemptCount = 0;
+  s.runtime.fetch = (url, init) => {
+    attemptCount++;
+    if (s.node.open < 100) return fetch(url, init);
+    const body = toErrorBody(new NodeError("queue_full", "Overloaded"));
+    return Promise.resolve(Response.json(body, { status: 503 }));
+  };
+  // The node can finish 20 calls in each step, and gets 60.
+  const calls: Promise<string>[] = [];
+  for (let step = 0; step < 150; step++) {
+    for (const n of numbers(60)) {
+      calls.push(s.read(n, { timeoutMs: 1_000 }).then(() => "ok", ({ code }) => code));
+    }
+    await setImmediate(s.runtime.advance(20));
+  }
+  await s.finish(Promise.all(calls));
+  const { ok: served = [], timeout = [] } = Object.groupBy(await Promise.all(calls), (code) => code);
+  const figures = [served.length, timeout.length, attemptCount].map((count) => count / calls.length);
+  ok(figures[0]! > 0.3 && figures[1]! < 0.05 && figures[2]! < 3, `${figures}`);
 });
 
 Deno.test("the limit falls when the process runs out of file descriptors", async () => {

@@ -2,7 +2,7 @@
 
 /** A call's place in a queue. Only the queue changes it. */
 export interface Place {
-  state: "waiting" | "connection" | "socket" | "ended";
+  state: "waiting" | "connection" | "socket" | "paused" | "ended";
   readonly deadlineMs: number;
   readonly lane: Lane;
   /** Whether the call runs in a place from the queue's reserve. */

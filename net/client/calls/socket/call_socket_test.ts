@@ -14,12 +14,12 @@ import {
 import { sized } from "../../../../tests/support/rotation.ts";
 import { answer } from "../../../../tests/support/scripted_node.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { CALL_LIMITS, EntryKind, RESULT_FACTS_BYTES } from "../../../common/call_messages.ts";
+import { EntryKind, RESULT_FACTS_BYTES } from "../../../common/call_messages.ts";
 import { closeFrame, frameOf, InvalidMessage, Opcode } from "../../../common/websocket_frames.ts";
 import type { CallReport } from "../../call_reports.ts";
 import { Client, type ClientOptions } from "../../client.ts";
 import { isWalraftError } from "../../walraft_error.ts";
-import { CONNECTIONS } from "../queue/call_queue.ts";
+import { CALLS, CONNECTIONS } from "../queue/call_queue.ts";
 import { CallSocket, IDLE_MS } from "./call_socket.ts";
 import { STATEMENT_LENGTH_MAX } from "./call_writer.ts";
 
@@ -102,22 +102,32 @@ Deno.test("a token is sent when it changes, also from a token function", async (
   deepStrictEqual(kinds, ["a", statement, query, query, "b", query, "", query]);
 });
 
-Deno.test("messages stay within their limit, and calls beyond the socket's limit wait", async () => {
+Deno.test("messages stay within their limit, and calls beyond the queue's limit wait", async () => {
   const s = open();
   const escaped = "\u0001".repeat(STATEMENT_LENGTH_MAX - 2);
   for (let count = 0; count < 20; count++) void s.db.query(`${count}${escaped.slice(-2_600)}`);
   for (let count = 20; count < 40; count++) void s.db.query("SELECT ?", ["€".repeat(16_000)]);
-  for (let count = 40; count < CALL_LIMITS.callsMax; count++) void s.read();
+  for (let count = 40; count < CALLS; count++) void s.read();
   ok(s.sent.entries.length > 1_000, "full messages do not wait for the end of the turn");
   void s.read();
   await turns();
-  equal(s.callCount(), CALL_LIMITS.callsMax);
+  equal(s.callCount(), CALLS);
   ok(s.sent.entries.every(([kind, , , payload]) => payload.endsWith(kind === EntryKind.query ? "]" : "}")));
   // The node would decline the short form of a query that has too many bytes.
   equal(s.sent.entries.filter(([kind]) => kind === EntryKind.call).length, 20);
   s.reply(response(1));
   await turns();
-  deepStrictEqual([s.callCount(), s.posts], [CALL_LIMITS.callsMax + 1, []]);
+  deepStrictEqual([s.callCount(), s.posts], [CALLS + 1, []]);
+});
+
+Deno.test("calls that the queue starts beyond its usual limit use the socket, and open no connections", async () => {
+  const s = open({ timeoutMs: 1_000 });
+  const calls = Array.from({ length: 2 * CALLS }, () => s.read());
+  for (let passedMs = 0; passedMs < 200; passedMs += 20) await turns().then(() => s.runtime.advance(20));
+  await turns();
+  deepStrictEqual([s.callCount(), s.posts], [2 * CALLS, []]);
+  calls.forEach((_, at) => s.reply(response(at + 1)));
+  await Promise.all(calls);
 });
 
 Deno.test("the calls of a closing socket share few connections, and keep their asynchronous context", async () => {

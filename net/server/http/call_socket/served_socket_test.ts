@@ -197,18 +197,20 @@ Deno.test("a socket that is always ready lets other work run", async () => {
 
 Deno.test("calls beyond the socket's limit or the node's memory are declined", async () => {
   await using s = open();
-  await s.send(...calls(1, CALL_LIMITS.callsMax + 1));
+  const { callsMax } = CALL_LIMITS;
+  for (let id = 1; id <= callsMax; id += 1_024) await s.send(...calls(id, 1_024));
+  await s.send(call(callsMax + 1));
   await s.respond(0);
-  await s.send(...calls(2_000, 2));
+  await s.send(...calls(20_000, 2));
   const declined = () => s.sent.entries.filter(([kind]) => kind === EntryKind.declined).map(([, id]) => id);
-  deepStrictEqual([declined(), s.requests.length], [[1_025, 2_001], 1_025]);
+  deepStrictEqual([declined(), s.requests.length], [[callsMax + 1, 20_001], callsMax + 1]);
   await s.respond(1);
   const { requests: budget } = s.metrics.memory;
   ok(budget.bytes > 2_000_000);
   budget.bytes += budget.bytesMax / 2;
-  await s.send(call(3_000));
+  await s.send(call(30_000));
   budget.bytes -= budget.bytesMax / 2;
-  equal(declined().at(-1), 3_000);
+  equal(declined().at(-1), 30_000);
 });
 
 Deno.test("an incomplete message counts toward the node's memory, and closes the socket if that is full", async () => {

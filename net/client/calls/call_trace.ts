@@ -11,7 +11,7 @@ const STACK_BUDGET = { count: 1_000, periodMs: 10_000 } as const;
 let stacksLeft = 0;
 let renewedMs = -Infinity;
 
-/** Why a request used HTTP instead of the call socket. See docs/reference/call-socket.md. */
+/** Why a request used HTTP instead of the call socket. See docs/reference/typescript.md. */
 export type HttpReason =
   | "disabled"
   | "runtime"

@@ -403,10 +403,15 @@ const LIMITS_ON_OTHER_PAGES = new Set<string>(
     "idempotencyKeyBytesMin",
     "transactionAnswersBytesMax",
     "mysqlSchemaDatabasesMax",
+    "changesDefault",
+    "fleetRollCallMs",
+    "fleetAuditMs",
+    "moveAbandonedMs",
+    "moveIdleMsMax",
   ] satisfies (keyof typeof LIMITS)[],
 );
 
-/** Buffer sizes and step sizes that reject no request. Their comments are for contributors. */
+/** Buffer, cache and step sizes that reject no request. Their comments are for contributors. */
 const INTERNAL_LIMITS = new Set<string>(
   [
     "connectionBufferBytes",
@@ -452,6 +457,18 @@ const INTERNAL_LIMITS = new Set<string>(
     "sharedCodeBytesMax",
     "slowTimersMax",
     "replicaFramesMax",
+    "suspectMsMax",
+    "spillAfterBytes",
+    "cachedStatementCountMax",
+    "cachedStatementLengthMax",
+    "appendBytesInFlightMax",
+    "archivePieceBytesMax",
+    "archiveUploadsMax",
+    "procedureKeptBytesMax",
+    "sharedModulesMax",
+    "timersAtOnceMax",
+    "replicaGenerationsMax",
+    "mountPartBytesMax",
   ] satisfies (keyof typeof LIMITS)[],
 );
 

@@ -141,7 +141,7 @@ function linkedGroup([, heading = "", lines = ""]: RegExpExecArray): string[] {
 const OPTION = /^ {2}-.*\n(?: {3,}.*\n)*/gm;
 const COMMON_OPTION = /^ (?:-h, |--config |--database <NAME> same as the database argument)/;
 const EMPTY_OPTION_GROUP = /^[\w ]*[Oo]ptions(?: \(experimental\))?:\n\n/gm;
-const STARTS_NODES = new Set(["dev", "cluster", "demo", "service", "init"]);
+const STARTS_NODES = new Set(["dev", "cluster", "service", "init"]);
 const CONNECTION_OPTIONS = /^Connection options:\n((?: .*\n)+)/m;
 const optionsIn = (lines: string): string[] => lines.split(/^(?= {2}-)/m);
 /** Removes the alignment and wrapping, which differ between commands. */

@@ -28,12 +28,15 @@ export const DEMO = command({
       help: "directory for the nodes' data",
     },
     ...PORTS,
-    { kind: "boolean", name: "stay", default: true, help: "keep the cluster running after the demo" },
+    { kind: "boolean", name: "stay", default: true, help: "keep the cluster running after the failover" },
     ...HIDDEN_STORAGE,
     CONFIG,
   ],
-  examples: ["walraft demo"],
-  notes: "Press Ctrl-C to stop the demo and its nodes.",
+  examples: ["walraft demo", "walraft demo --stay false"],
+  notes:
+    `The demo loads sample data into the database cities, writes and reads on each node, and kills and restarts the
+leader. It then prints the web console's address, and keeps running under a light load. In a terminal, press k to
+kill the leader again. Press Ctrl-C to stop the nodes, which deletes their data unless you passed --data.`,
   endsBySignal: true,
   read({ data, httpPort, raftPort, stay }, reader): DemoOptions {
     checkPort(httpPort, NODE_COUNT, reader.origin("http-port"));

@@ -165,7 +165,7 @@ export class HranaHttp implements HttpExtension {
         throw message.kind === "execute" ? await this.#service.styled(error, message) : error;
       });
       if (decode !== undefined) return await protobufResponse(endpoint, joinJson(json));
-      const response = driver?.omitsPadding ? [withoutPadding(joinJson(json))] : json;
+      const response = driver?.omitsPadding ? [await withoutPadding(joinJson(json))] : json;
       return endpoint === "v3/cursor"
         ? { status: 200, headers: [TEXT_HEADER], body: utf8(response).map(withoutLineSeparators) }
         : jsonResponse(response);

@@ -178,7 +178,7 @@ export class HranaConnection {
         JSON.stringify({ type: "response_error", request_id: requestId, error: toHranaError(error) }),
       ],
     );
-    const bytes = this.#omitsPadding ? withoutPadding(joinJson(json)) : joinJson(json);
+    const bytes = this.#omitsPadding ? await withoutPadding(joinJson(json)) : joinJson(json);
     const message = this.#isProtobuf ? await writeSocketResponse(new TextDecoder().decode(bytes)) : bytes;
     const options = { binary: this.#isProtobuf };
     // A request counts as pending until the client has read its response.

@@ -1,6 +1,7 @@
 /** The directories whose checks protect permissions, fences, durability or results, and their nearby tests. */
+import { existsSync } from "node:fs";
 
-/** Each directory is also tested by the test files inside it. */
+/** Each directory is also tested by the test files inside it. The first match counts. */
 export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "net/server/sessions": [],
   "net/server/access": [],
@@ -14,12 +15,22 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "core/executor/spool": [],
   "net/cli/backup": [],
   "net/client/calls": [],
+  "net/client/orm": [],
   "net/client/streams": [],
   "core/mount": [],
   "net/mount/connection": [],
   "net/mount/directory": ["tests/mount/files_test.ts"],
-  "net/mount/files": ["tests/mount/file_system_test.ts", "tests/mount/guarded_operations_test.ts"],
+  "net/mount/files": [
+    "tests/mount/file_system_test.ts",
+    "tests/mount/guarded_operations_test.ts",
+    "tests/mount/standby_test.ts",
+  ],
   "net/mount/fuse": ["tests/mount/file_system_test.ts"],
+  "net/mount": [
+    "tests/mount/directory_test.ts",
+    "tests/mount/hazards_test.ts",
+    "tests/mount/takeover_test.ts",
+  ],
   "net/server/http/call_socket": [],
   "net/server/relay": [],
   "net/protocols/mysql/session": [],
@@ -27,6 +38,13 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
 
 /** Returns the test files and directories that must catch a bug in this source file. */
 export function nearbyTests(file: string): string[] {
+  // A mount runs in its own process, so the tests of its modules are in `tests/mount`.
+  const ownTest = file.replace(/^net\/mount\/(?:.*\/)?(.*)\.ts$/, "tests/mount/$1_test.ts");
+  const hasOwnTest = ownTest !== file && existsSync(new URL(`../../${ownTest}`, import.meta.url));
+  return [...new Set([...testsOfArea(file), ...hasOwnTest ? [ownTest] : []])];
+}
+
+function testsOfArea(file: string): string[] {
   const area = Object.keys(NEARBY_TESTS).find((directory) => file.startsWith(`${directory}/`));
   if (area !== undefined) return [area, ...NEARBY_TESTS[area] ?? []];
   const directory = file.slice(0, file.lastIndexOf("/"));

@@ -15,20 +15,24 @@ export interface Edit {
   /** The range that `wrap` surrounds. */
   readonly start: number;
   readonly end: number;
-  /** Returns the text before and after the range. It calls the switches that `trial.ts` defines. */
+  /** Returns the text before and after the range. It calls the switches that `switches.ts` defines. */
   readonly wrap: (id: number) => readonly [string, string];
 }
 
 type Found = Omit<Edit, "file" | "line" | "lastLine">;
 
 const EXITS = /^(Throw|Return|Continue|Break)Statement$/;
-const CHECK = /^(await )?[\w.#?]*\b(require|check|confirm|verify|ensure|reject|refuse|throwIf|sync)\w*\(/;
+const CHECK =
+  /^(await )?[\w.#?]*\b(require|check|confirm|verify|ensure|reject|refuse|throwIf|sync|resize|truncate)\w*\(/;
 /** Stripping cannot handle these modifiers in the parameters of a constructor. */
 const PARAMETER_PROPERTY = /\b((private|protected|public|readonly) )+(?=\w+\??( =|:))/g;
 /** No test can fail without an assertion, and these other statements change no result. */
 const NO_RESULT = /^(assert\w*|super|[\w.#?]*\.(event|count|observe|gauge))\(/;
 
-/** Returns the edits that disable a condition or a check, and optionally those that remove any other statement. */
+/**
+ * Returns the edits that force a condition or a verdict, empty a part of a list, or remove a check or a step of an error
+ * handler. Optionally, it also returns those that remove any other statement.
+ */
 export function guardEdits(file: string, source: string, withStatements: boolean): Edit[] {
   const text = (node: AnyNode): string => source.slice(node.start, node.end).replace(/\s+/g, " ");
   const force = (value: boolean) => (node: AnyNode): Found => ({
@@ -43,19 +47,41 @@ export function guardEdits(file: string, source: string, withStatements: boolean
     end: node.end,
     wrap: (id) => [`{ if (!isEdited(${id})) `, " }"],
   });
+  const empty = (node: AnyNode): Found => ({
+    description: `...${text(node)} adds nothing`,
+    start: node.start,
+    end: node.end,
+    wrap: (id) => [`(isEdited(${id}) ? [] : `, ")"],
+  });
+  const nodes = [...nodesOf(parseSource(source), withStatements)];
+  // Ordinary tests rarely reach the handling of an error.
+  const handlers = new Set(
+    nodes.flatMap((node) => node.type === "CatchClause" ? [...nodesOf(node, false)] : []),
+  );
   const editsOf = (node: AnyNode): Found[] => {
     if (node.type === "IfStatement" && exits(node.consequent)) {
       return operands(node.test, "||").map(force(false));
     }
+    if (node.type === "IfStatement" || node.type === "ConditionalExpression") {
+      return [true, false].map((value) => force(value)(node.test));
+    }
+    if (node.type === "ArrayExpression" && node.elements.length > 1) {
+      return node.elements.flatMap((each) => each?.type === "SpreadElement" ? [empty(each.argument)] : []);
+    }
     if (node.type === "ExpressionStatement") {
-      const isWanted = withStatements ? !NO_RESULT.test(text(node)) : CHECK.test(text(node));
+      const isWanted = withStatements || handlers.has(node)
+        ? !NO_RESULT.test(text(node))
+        : CHECK.test(text(node));
       return isWanted ? [remove(node)] : [];
     }
     const value = computedValue(node);
+    if (node.type === "ReturnStatement" && value?.type === "Literal" && typeof value.value === "boolean") {
+      return [force(!value.value)(value)];
+    }
     if (value?.type !== "LogicalExpression" || value.operator === "??") return [];
     return operands(value, value.operator).map(force(value.operator === "&&"));
   };
-  return [...nodesOf(parseSource(source), withStatements)].flatMap(editsOf).map(located(file, source));
+  return nodes.flatMap(editsOf).map(located(file, source));
 }
 
 /** Whether one of the edit's lines is in one of the ranges. */

@@ -2,12 +2,11 @@
  * The child process of `main.ts`. It loads the source with its switches and the tests, and then runs one test
  * for each request. It has its own small test runner, because `deno test` cannot run a test twice.
  */
-import { registerHooks } from "node:module";
 import process from "node:process";
+import { loadWithSwitches, SHARED_FILES, type Sources, TRIAL_VARIABLE } from "./switches.ts";
 
 export interface Setup {
-  /** The source to load for each of these file URLs. */
-  readonly sources: Readonly<Record<string, string>>;
+  readonly sources: Sources;
   readonly testUrls: readonly string[];
 }
 
@@ -40,8 +39,8 @@ function isEdited(id: number): boolean {
   return id === active;
 }
 
-function forcedValue(id: number, forced: boolean, value: unknown): unknown {
-  return Boolean(value) !== forced && isEdited(id) ? forced : value;
+function sharedPath(name: keyof typeof SHARED_FILES): string {
+  return `${Deno.env.get(TRIAL_VARIABLE)}/${SHARED_FILES[name]}`;
 }
 
 /** Accepts every form of the arguments of `Deno.test` and `step`. */
@@ -61,12 +60,8 @@ const CONTEXT = {
 };
 
 async function load({ sources, testUrls }: Setup): Promise<TestName[]> {
-  registerHooks({
-    load: (url, context, next) => {
-      const source = sources[url];
-      return source === undefined ? next(url, context) : { format: "module", source, shortCircuit: true };
-    },
-  });
+  loadWithSwitches(sources, isEdited);
+  Deno.writeTextFileSync(sharedPath("sources"), JSON.stringify(sources));
   for (const url of testUrls) {
     const value = (...args: unknown[]): void => {
       const { name, fn, ignore } = definitionOf(args);
@@ -80,12 +75,15 @@ async function load({ sources, testUrls }: Setup): Promise<TestName[]> {
 
 async function run({ test, edit }: Request): Promise<Outcome> {
   [active, reached] = [edit, new Set()];
+  Deno.writeTextFileSync(sharedPath("active"), String(edit));
+  Deno.writeTextFileSync(sharedPath("reached"), "");
   try {
     await new Promise((resolve, reject) => {
       failRun = reject;
       Promise.resolve(tests[test]?.body(CONTEXT)).then(() => setImmediate(resolve), reject);
     });
-    return { reached: [...reached] };
+    const elsewhere = Deno.readTextFileSync(sharedPath("reached")).match(/\d+/g) ?? [];
+    return { reached: [...reached, ...elsewhere.map(Number)] };
   } catch (error) {
     return { failure: String(error), reached: [] };
   } finally {
@@ -93,7 +91,6 @@ async function run({ test, edit }: Request): Promise<Outcome> {
   }
 }
 
-Object.assign(globalThis, { isEdited, forcedValue });
 process.on("unhandledRejection", (error) => failRun(error));
 process.on("uncaughtException", (error) => failRun(error));
 process.on("disconnect", () => Deno.exit());

@@ -1,6 +1,7 @@
 /** Runs tests in `trial.ts`, and replaces that process if an edit makes it hang or crash. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { TRIAL_VARIABLE } from "./switches.ts";
 import type { Outcome, Request, Setup, TestName } from "./trial.ts";
 
 const PROGRAM = fileURLToPath(new URL("trial.ts", import.meta.url));
@@ -11,6 +12,7 @@ const UNEDITED_MS_MAX = 600_000;
 
 export class TrialProcess implements Disposable {
   readonly #setup: Setup;
+  readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-guards-" });
   #child: ChildProcess | undefined;
 
   constructor(setup: Setup) {
@@ -19,9 +21,10 @@ export class TrialProcess implements Disposable {
 
   /** Starts a fresh process, and returns the tests that it found. */
   async start(): Promise<TestName[]> {
-    this[Symbol.dispose]();
+    this.#kill();
     this.#child = spawn(Deno.execPath(), ["run", "--allow-all", "--no-check", HEAP_LIMIT, PROGRAM], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
+      env: { ...Deno.env.toObject(), [TRIAL_VARIABLE]: this.#directory },
     });
     const tests = await this.#exchange<TestName[]>(this.#setup, UNEDITED_MS_MAX);
     if (tests === undefined) {
@@ -36,6 +39,11 @@ export class TrialProcess implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#kill();
+    Deno.removeSync(this.#directory, { recursive: true });
+  }
+
+  #kill(): void {
     this.#child?.kill("SIGKILL");
     this.#child = undefined;
   }
@@ -53,7 +61,7 @@ export class TrialProcess implements Disposable {
     const response = await promise;
     clearTimeout(timer);
     child?.removeAllListeners("message").removeAllListeners("exit");
-    if (response === undefined) this[Symbol.dispose]();
+    if (response === undefined) this.#kill();
     return response;
   }
 }

@@ -4,11 +4,12 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
 import { eventually, PRESENT_PROGRAM, type ProcessCluster } from "../cluster/process_cluster.ts";
+import { trialOptions } from "../guards/switches.ts";
 import { isMissing, skipsTests } from "../support/installed_program.ts";
 import type { Fault } from "./faulty_mount.ts";
 
 const FAULTY_PROGRAM = fileURLToPath(new URL("faulty_mount.ts", import.meta.url));
-const RUN = [Deno.execPath(), "run", ...PERMISSIONS, V8_FLAGS, "--allow-ffi"];
+const RUN = [Deno.execPath(), "run", ...PERMISSIONS, V8_FLAGS, "--allow-ffi", ...trialOptions()];
 export const MOUNT_LAUNCHER = [...RUN, PRESENT_PROGRAM];
 
 /** Whether to skip the tests that need a real mount. */

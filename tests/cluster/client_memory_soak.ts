@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
-import { ok } from "node:assert/strict";
-import { peakResidentBytes } from "../../bench/support/process_memory.ts";
+import { match, ok } from "node:assert/strict";
 import { LIMITS } from "../../core/base/limits.ts";
+import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { tupleOf } from "../../net/common/dqlite/parameters.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { WireClient } from "../dqlite/wire_client.ts";
@@ -9,7 +9,7 @@ import { GrpcClient } from "../grpsqlite/grpc_client.ts";
 import { packet, PacketClient } from "../mysql/packet_client.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { rotating } from "../support/rotation.ts";
-import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
+import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
 const MIB = 1024 * 1024;
 const CLIENTS = 40;
@@ -31,22 +31,52 @@ interface Visitor {
 
 type Visit = (node: NodeProcess) => Visitor | Promise<Visitor>;
 
-Deno.test("bursts of slow queries with a 9 MB parameter keep the main process below 1,000 MiB", async () => {
-  await using cluster = await ProcessCluster.start(1);
-  const node = cluster.nodes[0]!;
-  await node.execute("CREATE TABLE t (a)");
-  const sql =
-    "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*), length(?) FROM n";
-  const query = { sql, params: ["x".repeat(9e6)], timeout_ms: 1_000 };
-  for (let burst = 0; burst < 3; burst++) {
-    // Some clients are rejected while they are still sending.
-    await Promise.allSettled(
-      Array.from({ length: CLIENTS }, () => node.request("POST", "/v1/databases/main/query", query)),
+// Peak memory varies too much between runs to show whether the node collects, so this test reads V8's own log.
+Deno.test("a node collects garbage while large requests are in flight", async () => {
+  const [port, data] = [freePorts(2), await Deno.makeTempDir()];
+  await using _ = { [Symbol.asyncDispose]: () => Deno.remove(data, { recursive: true }) };
+  const addresses = [`--http=127.0.0.1:${port}`, `--raft=127.0.0.1:${port + 1}`];
+  await using node = new Deno.Command(Deno.execPath(), {
+    args: [
+      "run",
+      ...PERMISSIONS,
+      "--v8-flags=--trace-gc",
+      PRESENT_PROGRAM,
+      "serve",
+      `--data=${data}`,
+      ...addresses,
+    ],
+    stdout: "piped",
+    stderr: "null",
+  }).spawn();
+  const log = new Response(node.stdout).text();
+  const isReady = () =>
+    fetch(`http://127.0.0.1:${port}/readyz`).then(
+      (response) => response.text().then(() => response.ok),
+      () => false,
     );
+  await eventually("the node is ready", isReady);
+  // These queries wait for an index, so their values stay in memory whenever V8 collects on its own.
+  const body = JSON.stringify({
+    sql: "SELECT ?",
+    params: [LARGE],
+    level: "index",
+    index: 1e9,
+    timeout_ms: 600_000,
+  });
+  const headers = `host: localhost\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
+  const request = new TextEncoder().encode(
+    `POST /v1/databases/main/query HTTP/1.1\r\n${headers}\r\n\r\n${body}`,
+  );
+  using sockets = new DisposableStack();
+  for (let count = 0; count < 12; count++) {
+    await sendAll(sockets.use(await Deno.connect({ hostname: "127.0.0.1", port })), request);
   }
-  const peak = peakResidentBytes(node.processId) / MIB;
-  ok(peak < 1_000, `${peak} MiB`);
-  await node.execute("INSERT INTO t VALUES (1)");
+  ok(await isReady());
+  sockets.dispose();
+  node.kill();
+  // V8 gives this reason for a collection that the program requested.
+  match(await log, /low memory notification/);
 });
 
 Deno.test("large requests and unread responses stay within the memory budgets on every protocol", async (test) => {

@@ -54,6 +54,14 @@ Deno.test("mount --user", { ignore }, async (t) => {
     },
   );
 
+  await t.step("the command does not get the groups that root has in any case", async () => {
+    const groups = `${cluster.directory}/group`;
+    Deno.writeTextFileSync(groups, "root:x:0:\ndisk:x:6:root\nwheel:x:10:root\n");
+    const withGroups = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /etc/group; exec "$@"', groups];
+    const launcher = [...withGroups, "setpriv", "--groups=0,6,10,700", ...MOUNT_LAUNCHER];
+    match(await runAs("54321", "echo groups $(id -G)", { launcher }), /^groups 54321 700$/m);
+  });
+
   await t.step("the command keeps the mount's added groups, unless they can read the token", async () => {
     await script(
       cluster.directory,

@@ -150,7 +150,13 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
           "INSERT INTO t VALUES (0, randomblob(2200000))",
         ]
       ) {
-        await rejects(sqlite(path, `${mode.settings}; ${sql}`), /disk is full|disk I\/O error/, mode.name);
+        // If a spill fails in MEMORY mode, SQLite 3.40 corrupts the database, also on a plain disk.
+        const spill = mode.name.startsWith("memory") ? "PRAGMA cache_spill = OFF;" : "";
+        await rejects(
+          sqlite(path, `${mode.settings}; ${spill} ${sql}`),
+          /disk is full|disk I\/O error/,
+          mode.name,
+        );
         strictEqual(
           await sqlite(path, `PRAGMA integrity_check; ${COUNT} WHERE length(data) = 2000`),
           "ok\n20",

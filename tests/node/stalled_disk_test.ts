@@ -41,12 +41,15 @@ Deno.test("a follower with a stalled disk forwards the reads that need newer dat
 
 Deno.test("a write waits for a stalled disk if no other node can lead", async () => {
   const cluster = await stalledCluster(1, 1);
-  const write = cluster.write(1, INSERT);
+  let hasEnded = false;
+  const write = cluster.write(1, INSERT).finally(() => hasEnded = true);
   await cluster.advance(2_000);
+  strictEqual(hasEnded, false);
   const { disk } = cluster.member(1);
   disk.syncMode = "immediate";
   disk.completeAllSyncs();
   await cluster.finish(write);
+  deepStrictEqual(await cluster.rows(1, COUNT), [[1]]);
 });
 
 for (const syncMs of [1_500, 6_000]) {

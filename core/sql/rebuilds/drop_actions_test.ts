@@ -2,6 +2,7 @@ import { equal, match, throws } from "node:assert/strict";
 import { batchJob, job, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { SCHEMA } from "../../../tests/support/rebuild_cases.ts";
 import { REQUIRE_SETTLED, type StatementOptions } from "../../sql_text/statement_options.ts";
+import { DropActions } from "./drop_actions.ts";
 
 const DROP = "DROP TABLE author";
 const CREATE = "CREATE TABLE author (id INTEGER PRIMARY KEY, name, email)";
@@ -35,6 +36,14 @@ Deno.test("removed rows are back only if each has the same values, apart from a 
       `INSERT INTO c VALUES ${after}`,
     ]);
     equal(database.runBatch([reload]).results[0]?.ok, areBack, after);
+  }
+});
+
+// A real drop would need millions of rows.
+Deno.test("removed rows that were too many to remember never count as back", () => {
+  const actions = new DropActions({ isTable: () => true } as never, {} as never, {} as never);
+  for (const mayBeGone of [false, true]) {
+    equal(actions.areBack({ child: "c", rows: undefined }, mayBeGone), false);
   }
 });
 

@@ -46,3 +46,28 @@ Deno.test("two changed copies of one linked file are both kept, and become links
     equal(a.disk.status("large")!.identity, a.disk.status("other")!.identity);
     deepStrictEqual(a.disk.describe(), b.disk.describe());
   }));
+
+Deno.test("a repair gives a leftover the cluster's length before it records the file as equal", async () => {
+  for (const length of [LARGE.length + 6, LARGE.length + CHUNK_BYTES, LARGE.length - 6]) {
+    await withMachines(async (a) => {
+      await storeAndCrash(a);
+      {
+        using file = a.disk.open("large", "write");
+        file.writeAt(Buffer.from("unsent"), length - 6);
+        file.truncate(length);
+      }
+      const { identity } = a.disk.status("large")!;
+      // The download that follows would correct the length too, but it may be interrupted.
+      const open = a.disk.open.bind(a.disk);
+      let edits = 0;
+      a.disk.open = (...given) => {
+        if (given[0] === "large" && given[1] === "write") edits++;
+        return open(...given);
+      };
+      await a.mount();
+      equal(edits, 1);
+      equal(a.disk.status("large")!.identity, identity, "the file was not repaired in place");
+      ok(LARGE.equals(a.disk.bytes("large")), `${length} bytes`);
+    });
+  }
+});

@@ -5,7 +5,7 @@ import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import type { NodeService } from "../../../../core/service/node_service.ts";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
-import { LockQueues } from "./lock_queues.ts";
+import { ENTRY_MS, LockQueues } from "./lock_queues.ts";
 import { NamedLocks } from "./named_locks.ts";
 
 const { signal } = new AbortController();
@@ -80,6 +80,25 @@ Deno.test("a holder is disconnected in time although its renewal hangs", async (
   hangs = true;
   await cluster.advance(16_000, STEP_MS);
   deepStrictEqual(lost, [1]);
+  await cluster.close();
+});
+
+Deno.test("polling for a waiter does not extend the validity of a lock whose renewal then fails", async () => {
+  const cluster = await NodeCluster.start(1);
+  const [real, clock, lost] = [cluster.node(1), cluster.network.clock, [] as number[]];
+  let fails = false;
+  const write: NodeService["write"] = (request) =>
+    fails ? Promise.reject(new NodeError("no_quorum", "no quorum")) : real.write(request);
+  const node = replacing<NodeService>(real, { write });
+  const locks = new NamedLocks({ node, clock, random: new SeededRandom(1), onLost: (id) => lost.push(id) });
+  strictEqual(await cluster.finish(locks.take("main/x", 1, 0, signal)), 1);
+  const waiter = locks.take("main/x", 2, -1, signal).catch(() => {});
+  await cluster.advance(STEP_MS);
+  fails = true;
+  await cluster.advance(ENTRY_MS / 2 + 1_000, STEP_MS);
+  deepStrictEqual(lost, [1]);
+  fails = false;
+  await cluster.finish(waiter.then(() => locks.releaseAll(2)));
   await cluster.close();
 });
 

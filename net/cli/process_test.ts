@@ -186,3 +186,15 @@ async function untilClosed(port: number): Promise<void> {
   }
   throw new Error(`Something still listens on ${port}`);
 }
+
+Deno.test("a closed standard error does not stop a command", async () => {
+  await using node = new SqliteNode();
+  await withProgram(async (start) => {
+    await feed(start(["load", node.url, "main", "/dev/stdin"]), "CREATE TABLE t (a)");
+    // This command reports its progress there.
+    const process = start(["backup", node.url, "main", "/dev/stdout"]);
+    await Promise.all([process.stderr.cancel(), process.stdin.close()]);
+    await process.stdout.pipeTo(new WritableStream());
+    assert.equal((await process.status).code, 0);
+  });
+});

@@ -38,7 +38,14 @@ function processOutput(): Output {
         at += await Deno.stdout.write(bytes.subarray(at)).catch(failOutput);
       }
     },
-    stderr: (text) => writeAll(Deno.stderr, text),
+    stderr: (text) => {
+      try {
+        writeAll(Deno.stderr, text);
+      } catch (error) {
+        // A lost message must not stop a command between two of its steps.
+        if (!(error instanceof Deno.errors.BrokenPipe)) throw error;
+      }
+    },
     isTerminal,
     isErrorTerminal: Deno.stderr.isTerminal(),
     get columns() {

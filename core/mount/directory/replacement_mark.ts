@@ -33,7 +33,15 @@ export function replacementStartOf(format: unknown): number | undefined {
 
 /** Pairs each database with the name of its copy. The files come last, so their mark outlasts an interrupted undo. */
 export function keptCopies(record: MountRecord, startedMs: number): [database: string, kept: string][] {
-  return databasesIn(record).reverse().map((database) => [database, undoneName(database, startedMs, 1)]);
+  const taken = new Set<string>();
+  return databasesIn(record).reverse().map((database) => {
+    // Long names are truncated, so several can have the same start.
+    let count = 1;
+    while (taken.has(undoneName(database, startedMs, count))) count++;
+    const kept = undoneName(database, startedMs, count);
+    taken.add(kept);
+    return [database, kept];
+  });
 }
 
 export function undoCommand(record: MountRecord, startedMs: number): string {

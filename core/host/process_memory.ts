@@ -20,14 +20,6 @@ export function processMemory(): ProcessMemory {
 }
 
 /**
- * Makes V8 collect garbage once the heap has grown by a third. By default, it may wait until the heap has four times its
- * live size. Use it where most of a large heap is long-lived.
- */
-export function limitHeapGrowth(): void {
-  setFlagsFromString("--heap-growing-percent=33");
-}
-
-/**
  * When to collect results (under `--memory`) and large requests. V8 on its own waits for 64 MiB of array buffers,
  * and lets its heap grow to four times the live size.
  * - `garbageBytes`: the growth in array buffers and long strings that starts a collection

@@ -7,6 +7,8 @@ import type { MountLease, MountReport, MountRequest, Mounts } from "../service/m
 
 /** The owner uses this part of each lease. The rest covers clock drift and stopping the command. */
 const USABLE_SHARE = 0.8;
+/** If renewals were late by this part of a lease, its end is blamed on this machine instead of the cluster. */
+const LATE_SHARE = 0.25;
 const RENEW_EVERY_MS = 500;
 /** Short enough to try several nodes within one lease. */
 const RENEW_TIMEOUT_MS = 2_000;
@@ -64,6 +66,8 @@ export async function acquireLease(ports: LeasePorts, options: StandbyOptions): 
 /** The right to serve a mount's databases. It renews itself, and never resumes once it has ended. */
 export class Lease {
   readonly owner: string;
+  /** See `MountLease`. */
+  readonly followsExpiry: boolean | undefined;
   /** Returns the state of the directory's files, which each renewal reports. */
   report: (() => MountReport) | undefined;
   readonly #usableMs: Milliseconds;
@@ -71,10 +75,15 @@ export class Lease {
   #deadlineMs: Milliseconds;
   #end: Error | undefined;
   #renewalFailure: string | undefined;
+  /** When the next renewal should start, and how late they have started in total since the last successful one. */
+  #dueMs: Milliseconds;
+  #lateMs: Milliseconds = 0;
 
   /** @param askedMs when the call that granted the lease was made */
   constructor(readonly ports: LeasePorts, granted: MountLease, askedMs: Milliseconds) {
     this.owner = granted.owner;
+    this.followsExpiry = granted.followsExpiry;
+    this.#dueMs = ports.clock.nowMs() + RENEW_EVERY_MS;
     this.#usableMs = granted.leaseMs * USABLE_SHARE;
     this.#deadlineMs = askedMs + this.#usableMs;
     void this.#keepRenewing();
@@ -126,12 +135,17 @@ export class Lease {
 
   #isHeld(): boolean {
     if (this.#end !== undefined) return false;
-    if (this.ports.clock.nowMs() < this.#deadlineMs) return true;
-    const cause = this.#renewalFailure ?? "this process or its machine was paused";
+    const nowMs = this.ports.clock.nowMs();
+    if (nowMs < this.#deadlineMs) return true;
+    // A call also times out if this process was too slow to read its response.
+    const isLate = this.#lateMs + Math.max(0, nowMs - this.#dueMs) >= this.#usableMs * LATE_SHARE;
+    const [cause, fix] = isLate
+      ? ["this process or its machine was paused or overloaded", "check the machine's load and memory"]
+      : [this.#renewalFailure ?? "the cluster did not respond", "check the network and the cluster"];
     this.end(
       new LeaseExpired(
         `The lease was not renewed for ${this.#usableMs / 1_000} s, so a standby may take over (${cause}); ` +
-          "check the network and the cluster, and start the mount again",
+          `${fix}, and start the mount again`,
       ),
     );
     return false;
@@ -142,17 +156,21 @@ export class Lease {
     while (true) {
       await sleep(this.ports.clock, RENEW_EVERY_MS);
       if (!this.#isHeld()) return;
+      const nowMs = this.ports.clock.nowMs();
+      this.#lateMs += Math.max(0, nowMs - this.#dueMs);
+      this.#dueMs = nowMs + RENEW_EVERY_MS;
       void this.#renew();
     }
   }
 
   async #renew(): Promise<void> {
     const { cluster, clock } = this.ports;
-    const askedMs = clock.nowMs();
+    const [askedMs, lateMs] = [clock.nowMs(), this.#lateMs];
     try {
       await cluster.renewMount(this.owner, RENEW_TIMEOUT_MS, this.report?.());
       if (this.#isHeld()) this.#deadlineMs = Math.max(this.#deadlineMs, askedMs + this.#usableMs);
       this.#renewalFailure = undefined;
+      this.#lateMs = Math.max(0, this.#lateMs - lateMs);
     } catch (error) {
       this.noteFailure(error);
       this.#renewalFailure = messageOf(error);

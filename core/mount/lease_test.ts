@@ -70,3 +70,21 @@ Deno.test("Lease: a renewal whose response arrives after the deadline does not c
   await cluster.finish(sleep(cluster.clock, 500));
   throws(() => lease.check(), /not renewed/);
 });
+
+Deno.test("Lease: a call that times out while this process is slow is not blamed on the network", async () => {
+  const cluster = new MemoryMounts();
+  const lease = (await acquire(cluster))!;
+  cluster.fail("renew", "timeout", Infinity);
+  await cluster.finish(sleep(cluster.clock, 600));
+  cluster.clock.stall(4_000);
+  const { message } = await cluster.finish(lease.ended);
+  match(message, /paused or overloaded\); check the machine's load/);
+
+  // A pause from before the last renewal does not count.
+  const other = new MemoryMounts();
+  const later = (await acquire(other))!;
+  other.clock.stall(4_000);
+  await other.finish(sleep(other.clock, 2_000));
+  other.fail("renew", "timeout", Infinity);
+  match((await other.finish(later.ended)).message, /check the network/);
+});

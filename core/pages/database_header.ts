@@ -167,9 +167,9 @@ export function changeCounterOf(header: Uint8Array): number {
   return new DataView(header.buffer, header.byteOffset).getUint32(CHANGE_COUNTER_OFFSET);
 }
 
-/** Returns the 16 bytes that a connection compares before each transaction, to learn whether its cache is valid. */
-export function revisionOf(header: Uint8Array): Uint8Array {
-  return header.slice(CHANGE_COUNTER_OFFSET, CHANGE_COUNTER_OFFSET + 16);
+/** Returns the space at the end of each page that belongs to an extension, such as a cipher. */
+export function reservedBytesOf(header: Uint8Array): number {
+  return header[RESERVED_BYTES_OFFSET]!;
 }
 
 export function addToSchemaCookie(header: Uint8Array, count: number): void {

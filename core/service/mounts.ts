@@ -114,6 +114,10 @@ export interface MountLease {
   readonly owner: string;
   /** As with a renewal, no other owner starts until this long after the call was made. */
   readonly leaseMs: Milliseconds;
+  /**
+   * Whether this leader saw the last lease of a mount with `--files` end without a release. Leaders before 0.13 omit it.
+   */
+  readonly followsExpiry?: boolean;
 }
 
 export interface MountedState {

@@ -38,6 +38,8 @@ export type LocalChangeOptions = Pick<MountOptions, "directory" | "files" | "ord
 export interface MountContext {
   readonly cluster: Mounts;
   readonly queries: ClusterQueries;
+  /** Returns queries that end with another signal than this context's. */
+  queriesUntil?(signal: AbortSignal): ClusterQueries;
   report(message: string): void;
   /**
    * Aborted with the name of SIGINT or SIGTERM, or with another reason if the launcher was killed. SIGQUIT also aborts

@@ -4,6 +4,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import { isSlownessCode, Unreachable } from "../../core/base/failures/slow_leader.ts";
 import { messageOf } from "../../core/base/thrown.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
+import type { ClusterQueries } from "../../core/mount/directory/ports.ts";
 import { LeaseExpired } from "../../core/mount/lease.ts";
 import type { MountContext } from "./mount_options.ts";
 
@@ -46,9 +47,35 @@ export async function retryCommand<T>({ report }: MountContext, run: () => Promi
   }
 }
 
+/** Calls `onContact` whenever the cluster has served a call, which a node without a majority cannot. */
+export function watchContact(context: MountContext, onContact: () => void): MountContext {
+  const watch = <A extends unknown[], T>(call: (...given: A) => Promise<T>) => (...given: A): Promise<T> => {
+    const result = call(...given);
+    result.then(onContact, (error) => error?.code === "database_mounted" && onContact());
+    return result;
+  };
+  const { acquireMount, renewMount } = context.cluster;
+  return {
+    ...withQueries(
+      context,
+      ({ pageCountOf, query }) => ({ pageCountOf: watch(pageCountOf), query: watch(query) }),
+    ),
+    cluster: { ...context.cluster, acquireMount: watch(acquireMount), renewMount: watch(renewMount) },
+  };
+}
+
+function withQueries(context: MountContext, wrap: (queries: ClusterQueries) => ClusterQueries): MountContext {
+  const { queries, queriesUntil } = context;
+  return {
+    ...context,
+    queries: wrap(queries),
+    queriesUntil: (signal) => wrap(queriesUntil?.(signal) ?? queries),
+  };
+}
+
 /** Calls `onResponse` when a call shows that the cluster is reachable, and has a leader. */
 function watchResponses(context: MountContext, onResponse: () => void): MountContext {
-  const { cluster, queries } = context;
+  const { cluster } = context;
   const watch = <T>(call: Promise<T>): Promise<T> => {
     call.then(onResponse, (error) => {
       if (!(error instanceof NodeError) || error instanceof Unreachable) return;
@@ -57,9 +84,11 @@ function watchResponses(context: MountContext, onResponse: () => void): MountCon
     return call;
   };
   return {
-    ...context,
+    ...withQueries(
+      context,
+      (queries) => ({ ...queries, pageCountOf: (name) => watch(queries.pageCountOf(name)) }),
+    ),
     cluster: { ...cluster, acquireMount: (...given) => watch(cluster.acquireMount(...given)) },
-    queries: { ...queries, pageCountOf: (database) => watch(queries.pageCountOf(database)) },
   };
 }
 

@@ -6,6 +6,7 @@ import { type DirectoryMachine, withMachines } from "../support/directory_machin
 const DUMP = new URL("v13/mounted_files.sql", import.meta.url);
 const MANIFEST = new URL("v13/manifest-1.json", import.meta.url);
 const HASHED = new URL("v14/mounted_files.json", import.meta.url);
+const JOURNALS = new URL("v16/mounted_journals.json", import.meta.url);
 const MANIFEST_PATH = ".walraft/manifest-1.json";
 
 async function writeSample({ unmounted: files }: DirectoryMachine) {
@@ -73,4 +74,20 @@ Deno.test("a manifest's hashes and a large file's changes match v14/mounted_file
     const paths = entries.map((entry: unknown[]) => entry.slice(5));
     const found = { manifest: { paths, changing, hashes, earlier }, changes: rows };
     deepEqual(found, JSON.parse(Deno.readTextFileSync(HASHED)));
+  }));
+
+Deno.test("the marks of journals and a clean stop's digests match v16/mounted_journals.json", () =>
+  withMachines(async (machine, _, { client }) => {
+    const files = await machine.mount();
+    for (const name of ["live", "stored"]) {
+      await files.put(name, "database");
+      files.guard.noteLocks(files.file(name), { isLocked: name === "live", isReserved: true });
+      await files.put(`${name}-journal`, new Uint8Array(28));
+    }
+    await machine.stop();
+    const { rows } = await client.database("files").query(
+      "SELECT CAST(path AS TEXT) AS path, inode, CAST(target AS TEXT) AS target FROM files",
+    );
+    const { committed } = JSON.parse(machine.disk.text(MANIFEST_PATH));
+    deepEqual({ rows, committed }, JSON.parse(Deno.readTextFileSync(JOURNALS)));
   }));

@@ -1,4 +1,5 @@
 """A minimal sqlite3 shell on APSW's SQLite, with VFSes that change how it writes. Each line is one command."""
+import os
 import random
 import sys
 
@@ -63,6 +64,20 @@ class Shuffled(apsw.VFSFile):
             super().xWrite(data, at)
 
 
+class TwoHandles(apsw.VFSFile):
+    """Writes a WAL's pages through another descriptor than their headers. The page size must be 4,096."""
+
+    def __init__(self, base, name, flags):
+        super().__init__(base, name, flags)
+        self.other = os.open(name if isinstance(name, str) else name.filename(), os.O_WRONLY)
+
+    def xWrite(self, data, at):
+        if len(data) == 4096:
+            os.pwrite(self.other, data, at)
+        else:
+            super().xWrite(data, at)
+
+
 def count_call():
     global calls_left
     calls_left -= 1
@@ -106,6 +121,7 @@ registered = [
     Vfs("encrypted", Encrypted),
     Vfs("encrypted-pages", EncryptedPages, True),
     Vfs("shuffled", Shuffled, True),
+    Vfs("two-handles", TwoHandles, True),
     Vfs("stopping", Stopping),
 ]
 # APSW reports an error that SQLite ignores.

@@ -27,6 +27,7 @@ const cluster: Mounts = {
     const current = part.isLast ? fault() : "";
     if (current === "reject") throw new NodeError("bad_request", "injected rejection");
     const version = current === "lose request" ? 0 : await real.commitMount(part, timeoutMs);
+    if (current === "hold") console.error("Holding a response");
     while (part.isLast && fault() === "hold") await new Promise((resolve) => setTimeout(resolve, 10));
     if (!current.startsWith("lose")) return version;
     Deno.writeTextFileSync(path, "");

@@ -1,8 +1,8 @@
-/** Mounts of this release and of 0.10.0 follow each other, and take turns on one directory. */
-import { doesNotMatch, strictEqual } from "node:assert/strict";
-import { RELEASE_0_10, testReleases } from "../cluster/older_program.ts";
+/** Mounts of this release and of earlier ones follow each other, and take turns on one directory. */
+import { doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
+import { type Release, RELEASE_0_10, RELEASE_0_12, testReleases } from "../cluster/older_program.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
-import { script } from "./connections.ts";
+import { insertRows, script, ShellConnection, sqlite } from "./connections.ts";
 import { lacksFuse, MOUNT_LAUNCHER, MountProcess } from "./mount_process.ts";
 
 const DESCRIBE = "sha256sum large; sqlite3 -readonly app.db 'PRAGMA integrity_check; SELECT count(*) FROM t'";
@@ -11,17 +11,17 @@ const CHANGES = [
   "truncate -s -100000 large; sync large; truncate -s +50000 large; echo end >> large",
 ];
 
+function launcherOf({ directory, program }: Release) {
+  return [...MOUNT_LAUNCHER.slice(0, -1), `--config=${directory}/deno.json`, program];
+}
+
 testReleases(
   "mount --files: takeovers between releases",
-  await lacksFuse() ? [] : [RELEASE_0_10],
+  await lacksFuse() ? [] : [RELEASE_0_10, RELEASE_0_12],
   async (release) => {
     await using cluster = await ProcessCluster.start(1);
     await using mounts = new AsyncDisposableStack();
-    const older = [
-      ...MOUNT_LAUNCHER.slice(0, -1),
-      `--config=${release.directory}/deno.json`,
-      release.program,
-    ];
+    const older = launcherOf(release);
     const start = (directory: string, launcher: readonly string[]) =>
       mounts.use(new MountProcess(cluster, "files", { directory, launcher, isFilesOnly: true }));
 
@@ -53,5 +53,51 @@ testReleases(
       doesNotMatch(standby.log, /Warning/);
       owner = standby;
     }
+  },
+);
+
+testReleases(
+  "mount --files: a read-only application starts after another release's unfinished transaction",
+  await lacksFuse() ? [] : [RELEASE_0_12],
+  async (release) => {
+    await using cluster = await ProcessCluster.start(1);
+    await using mounts = new AsyncDisposableStack();
+    const older = launcherOf(release);
+    const start = async (directory: string, launcher: readonly string[], role = /Mounted/) => {
+      const mount = mounts.use(
+        new MountProcess(cluster, "files", { directory, launcher, isFilesOnly: true }),
+      );
+      await mount.logged(role);
+      return mount;
+    };
+    const begin = async ({ directory, file }: MountProcess) => {
+      await mounts.use(new ShellConnection(file)).run(
+        "PRAGMA cache_size = 2; BEGIN; UPDATE t SET x = zeroblob(9)",
+      );
+      await script(directory, "sync .");
+    };
+    const read = (path: string) => sqlite(`file:${path}?mode=ro`, "SELECT sum(length(x)) FROM t");
+
+    // After a clean stop, nothing shows that SQLite wrote an unmarked journal.
+    let owner = await start("a", older);
+    await sqlite(owner.file, `CREATE TABLE t (n, x); ${insertRows(50)}`);
+    await begin(owner);
+    const sums = await script(owner.directory, "mkdir upload; cp app.db* upload; sha256sum upload/*");
+    await owner.stop();
+    owner = await start("b", MOUNT_LAUNCHER);
+    await rejects(read(`${owner.directory}/upload/app.db`), /readonly/);
+    strictEqual(await script(owner.directory, "sha256sum upload/*; rm -r upload"), sums);
+
+    for (const [directory, launcher] of [["a", older], ["b", MOUNT_LAUNCHER]] as const) {
+      await begin(owner);
+      const standby = await start(directory, launcher, /Waiting as a standby/);
+      await owner.stop(launcher === older ? "SIGTERM" : "SIGKILL");
+      await standby.logged(/Mounted/);
+      // The kernel then knows the journal's name.
+      await script(standby.directory, "ls -l");
+      strictEqual(await read(standby.file), "100000");
+      owner = standby;
+    }
+    match(owner.log, /Rolled back .* The former files are in .*set-aside/);
   },
 );

@@ -1,8 +1,8 @@
-/** The newest SQLite on a real mount: alone, next to an older one, and with VFSes that change its writes. */
+/** The newest SQLite on a real mount, with VFSes and settings that hide its commits. See also `wal_cases_test.ts`. */
 import { doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
-import { type Connection, insertRows, ShellConnection } from "./connections.ts";
+import { insertRows } from "./connections.ts";
 import { lacksFuse, MountProcess, walraft } from "./mount_process.ts";
 import { resume, storedFiles } from "./stored_files.ts";
 
@@ -12,85 +12,21 @@ const CONTENT =
   "SELECT (SELECT group_concat(n) FROM orders), count(*), sum(n), substr(max(hex(data)), 1, 9) FROM t";
 const SCHEMA = `CREATE TABLE t (n, data); CREATE TABLE orders (n); ${insertRows(20)}`;
 const REWRITE = "UPDATE t SET n = n + 1, data = randomblob(2000)";
-const STEPS = [
-  "INSERT INTO orders VALUES (1)",
-  // The transaction overwrites its own frames.
-  `BEGIN; ${REWRITE}; ${REWRITE}; COMMIT`,
-  "PRAGMA wal_checkpoint; INSERT INTO t VALUES (1, 1)",
-  `BEGIN; ${REWRITE}; ROLLBACK; INSERT INTO orders VALUES (2)`,
-  `BEGIN; INSERT INTO orders VALUES (3); SAVEPOINT s; ${REWRITE}; ROLLBACK TO s; COMMIT`,
-];
-/** SQLite before 3.50.2 leaves this commit without checksums. */
-const WITHOUT_CHECKSUMS = `BEGIN; SAVEPOINT s; ${
-  insertRows(20)
-}; ${REWRITE}; ${REWRITE}; ROLLBACK TO s; INSERT INTO orders VALUES (4); COMMIT`;
+const INSERT = "INSERT INTO orders VALUES (1)";
 
-function start(cluster: ProcessCluster, database: string, isFilesOnly = true) {
-  return MountProcess.start(cluster, database, { isFilesOnly, isFaulty: true });
+function start(cluster: ProcessCluster, database: string) {
+  return MountProcess.start(cluster, database, { isFilesOnly: true, isFaulty: true });
 }
 
 /** Returns the rows that a successor would have. No batch commits while they are read. */
-async function unnamedContent(mount: MountProcess, name: string, vfs = "unix") {
+async function unnamedContent(mount: MountProcess, name: string, vfs: string) {
   mount.fault = "reject";
   await using copy = new ApswConnection(`file:${await storedFiles(mount, name)}/${name}?vfs=${vfs}`);
   await resume(mount);
   return await copy.run(CONTENT);
 }
 
-/** Runs each step with each writer. It must fail while the cluster rejects it, and otherwise be stored. */
-async function checkSteps(
-  mount: MountProcess,
-  writers: Connection[],
-  steps: string[],
-  stored: () => Promise<string>,
-) {
-  for (const sql of steps) {
-    for (const writer of writers) {
-      await writer.run("PRAGMA cache_size = 2; PRAGMA shrink_memory");
-      await writer.run(sql);
-      strictEqual(await stored(), await writer.run(CONTENT), sql);
-    }
-  }
-  mount.fault = "reject";
-  await rejects(writers[0]!.run("INSERT INTO orders VALUES (9)"), /disk I\/O error/);
-  await resume(mount);
-  await writers.at(-1)!.run("INSERT INTO t VALUES (2, 2)");
-  strictEqual(await stored(), await writers[0]!.run(`${CONTENT} WHERE 9 NOT IN orders`));
-}
-
-const WRITERS: Record<string, (path: string) => [Connection[], string]> = {
-  "alone": (path) => [[new ApswConnection(path)], "synchronous = OFF"],
-  "with exclusive locking": (path) => [[new ApswConnection(path)], "locking_mode = EXCLUSIVE"],
-  "with padding": (path) => [[new ApswConnection(`file:${path}?psow=0`)], "synchronous = FULL"],
-  "with an older SQLite": (
-    path,
-  ) => [[new ApswConnection(path), new ShellConnection(path)], "synchronous = NORMAL"],
-  "with shuffled writes": (
-    path,
-  ) => [[new ApswConnection(`file:${path}?vfs=shuffled`)], "locking_mode = EXCLUSIVE"],
-};
-
 const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
-  async "a WAL commit succeeds if and only if the cluster has it"(cluster) {
-    for (const isNamed of [true, false]) {
-      await using mount = await start(cluster, isNamed ? "named" : "unnamed", !isNamed);
-      for (const [name, open] of Object.entries(WRITERS)) {
-        await using stack = new AsyncDisposableStack();
-        const [writers, setting] = open(mount.file);
-        for (const writer of writers) {
-          await stack.use(writer).run(`PRAGMA ${setting}; PRAGMA journal_mode = WAL`);
-        }
-        await writers[0]!.run(`DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS orders; ${SCHEMA}`);
-        const steps = writers.length > 1 ? [...STEPS, WITHOUT_CHECKSUMS, ...STEPS.toReversed()] : STEPS;
-        const stored = isNamed ? () => mount.stored(CONTENT) : () => unnamedContent(mount, "app.db");
-        await checkSteps(mount, writers, steps, stored).catch((cause) => {
-          throw new Error(`${mount.database}, ${name}:\n${mount.log}`, { cause });
-        });
-      }
-      doesNotMatch(mount.log, /recognize|do not wait/);
-    }
-  },
-
   async "the commits of an encrypting VFS reach the cluster"(cluster) {
     await using mount = await start(cluster, "encrypted");
     for (
@@ -110,7 +46,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       // SQLite cannot recover a WAL whose checksums are wrong, so only a rejection shows that the commit waits.
       if (!pages) strictEqual(await unnamedContent(mount, name, vfs), await writer.run(CONTENT), mode);
       mount.fault = "reject";
-      await rejects(writer.run(STEPS[0]!), /Error/, mode);
+      await rejects(writer.run(INSERT), /Error/, mode);
       await resume(mount);
     }
     doesNotMatch(mount.log, /recognize|do not wait/);
@@ -125,7 +61,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       /Warning: SQLite made a commit to app.db that the mount recognized only from the WAL index/,
     );
     mount.fault = "reject";
-    await writer.run(STEPS[0]!).catch(() => {});
+    await writer.run(INSERT).catch(() => {});
     strictEqual(await mount.ended, 1);
     match(mount.log, /did not recognize in time and cannot send, so the mount stops/);
   },
@@ -136,7 +72,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     const open = async (name: string, settings: string, query = "") => {
       const writer = stack.use(new ApswConnection(`file:${mount.directory}/${name}.db?${query}`));
       await writer.run(settings.split(", ").map((setting) => `PRAGMA ${setting}`).join("; "));
-      await writer.run(`${SCHEMA}; PRAGMA cache_size = 2; ${STEPS[1]}`);
+      await writer.run(`${SCHEMA}; PRAGMA cache_size = 2; BEGIN; ${REWRITE}; ${REWRITE}; COMMIT`);
       return writer;
     };
     const FAST = "journal_mode = MEMORY, synchronous = OFF";
@@ -151,7 +87,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await open("b", FAST, "nolock=1");
     await open("c", "locking_mode = EXCLUSIVE, journal_mode = WAL, synchronous = NORMAL", "vfs=encrypted");
     await (await open("d", "locking_mode = EXCLUSIVE")).run(
-      `PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; ${STEPS[0]}`,
+      `PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; ${INSERT}`,
     );
     const shows = (names: string) =>
       eventually(
@@ -164,7 +100,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       4,
       mount.log,
     );
-    await exclusive.run(`PRAGMA synchronous = FULL; ${STEPS[0]}`);
+    await exclusive.run(`PRAGMA synchronous = FULL; ${INSERT}`);
     await shows("b.db, c.db, d.db");
   },
 };

@@ -1,5 +1,6 @@
 /** SQLite's readers on a standby, while the owner writes. Every transaction keeps the total of the balances. */
 import { doesNotMatch, ok, rejects, strictEqual, throws } from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { existsSync, statSync } from "node:fs";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { rotating } from "../support/rotation.ts";
@@ -22,6 +23,14 @@ function transfer(count: number) {
 
 function sees(reader: Connection, sql: string, expected: string) {
   return eventually(`the standby's reader gets ${expected}`, async () => await reader.run(sql) === expected);
+}
+
+/** Waits until the standby has had all earlier changes for a whole pass. */
+async function settle(owner: MountProcess, standby: MountProcess) {
+  for (const name of [crypto.randomUUID(), crypto.randomUUID()]) {
+    await script(owner.directory, `touch ${name}; sync ${name}`);
+    await eventually("a marker arrives", () => Promise.resolve(existsSync(`${standby.directory}/${name}`)));
+  }
 }
 
 interface Pair {
@@ -225,15 +234,115 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     }));
   },
 
-  async "a connection fails after the owner has deleted its database"({ owner, standby, create }) {
-    const [writer, , path] = await create("deleted.db", MODES.delete);
-    await writer[Symbol.asyncDispose]();
+  async "a connection keeps reading a deleted database that needs no side file"({ owner, standby, create }) {
+    for (const mode of ["delete", "exclusive", "wal"] as const) {
+      const name = `deleted-${mode}.db`;
+      const [writer, original, path] = await create(name, MODES[mode]);
+      await using reader = new ShellConnection(path);
+      await reader.run(MOVES);
+      await writer.run(transfer(1));
+      await writer[Symbol.asyncDispose]();
+      await settle(owner, standby);
+      await script(owner.directory, `rm ${name}`);
+      await eventually("the file is gone", () => Promise.resolve(!existsSync(path)));
+      strictEqual(await reader.run(MOVES), "1", mode);
+      if (mode !== "delete") continue;
+      await sqlite(original, CREATE);
+      await sees(reader, MOVES, "0");
+    }
+  },
+
+  async "a connection fails if its database was deleted in a transaction, or has changed since it moved"(
+    { owner, standby, create },
+  ) {
+    const [opened, , path] = await create("gone.db", MODES.delete);
+    await using writer = opened;
     await using reader = new ShellConnection(path);
     await reader.run(TOTAL);
-    await script(owner.directory, "rm deleted.db");
-    await eventually("the file is gone", () => Promise.resolve(!existsSync(path)));
+    await writer.run("PRAGMA cache_size = 2; BEGIN; UPDATE account SET balance = 0");
+    await settle(owner, standby);
+    await script(owner.directory, "rm gone.db gone.db-journal");
+    await settle(owner, standby);
     await rejects(reader.run(TOTAL), /I\/O error|lock/);
-    await standby.logged(/Cannot read deleted.db on the standby: the owner deleted or moved it/);
+    await standby.logged(/Cannot read gone.db on the standby: the owner deleted or moved it/);
+
+    const [other, , moving] = await create("moving.db", MODES.delete);
+    await other[Symbol.asyncDispose]();
+    await using follower = new ShellConnection(moving);
+    await follower.run(TOTAL);
+    await script(owner.directory, "mv moving.db moved.db");
+    await settle(owner, standby);
+    strictEqual(await follower.run(TOTAL), "60000");
+    await sqlite(`${owner.directory}/moved.db`, transfer(1));
+    await settle(owner, standby);
+    await rejects(follower.run(TOTAL), /I\/O error|lock/);
+  },
+
+  async "a connection follows a WAL whose first transaction is large"({ owner, standby, create }) {
+    const [opened, , path] = await create("large.db", "PRAGMA journal_mode = WAL");
+    await using writer = opened;
+    await writer.run(
+      "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA cache_size = 2; BEGIN; UPDATE account SET moves = 2",
+    );
+    await settle(owner, standby);
+    // The shell's own `open` and `close` of the file release this process's lock on the database.
+    await using reader = new ShellConnection(path);
+    for (const command of [MOVES, ".connection 1", `.open ${path}`, ".connection 0"]) {
+      await reader.run(command);
+    }
+    strictEqual(await reader.run(MOVES), "0");
+    await writer.run("COMMIT");
+    await sees(reader, MOVES, "600");
+  },
+
+  async "a copier gets the real files or a committed state"({ owner, standby, create }) {
+    const copy = `${standby.cluster.directory}/copied.db`;
+    for (const mode of ["wal", "exclusive"] as const) {
+      const name = `copied-${mode}.db`;
+      const [opened, original, path] = await create(name, MODES[mode]);
+      await using writer = opened;
+      await writer.run("PRAGMA wal_checkpoint(TRUNCATE); PRAGMA wal_autocheckpoint = 0");
+      const grow = "UPDATE account SET moves = moves + 2, note = randomblob(length(note) + 1000)";
+      await writer.run(grow);
+      await settle(owner, standby);
+      // SQLite arrives in the middle of this copy.
+      const early = Deno.openSync(path);
+      const start = new Uint8Array(300_000);
+      early.readSync(start);
+      await using reader = new ApswConnection(path);
+      strictEqual(await reader.run(MOVES), "600");
+      const copied = Buffer.concat([start, await new Response(early.readable).bytes()]);
+      const real = Deno.readFileSync(original);
+      ok(
+        copied.subarray(0, real.length).equals(real) &&
+          copied.subarray(real.length).every((byte) => byte === 0),
+      );
+
+      await writer.run(grow);
+      await sees(reader, MOVES, "1200");
+      await script(standby.directory, `rm -f ${copy}*; cp ${name} ${copy}`);
+      strictEqual(await sqlite(copy, `PRAGMA integrity_check; ${MOVES}`), "ok\n1200");
+      // Only SQLite's readers get an altered change counter, or an empty WAL.
+      const same = mode === "wal" ? "-wal" : "";
+      await script(standby.directory, `cmp ${path}${same} ${original}${same}`);
+    }
+  },
+
+  async "a reader fails if it needs a side file that only its VFS can read"({ owner, standby }) {
+    const cases = [["delete", "encrypted"], ["wal", "encrypted"], ["wal", "encrypted-pages"]];
+    for (const [mode, vfs] of cases) {
+      const [onOwner, onStandby] = [owner, standby].map(({ directory }) =>
+        `file:${directory}/${mode}-${vfs}?vfs=${vfs}`
+      );
+      await using writer = new ApswConnection(onOwner!);
+      await writer.run(`PRAGMA journal_mode = ${mode}; ${CREATE}; PRAGMA cache_size = 2`);
+      await writer.run("BEGIN; UPDATE account SET balance = 0");
+      await settle(owner, standby);
+      await using reader = new ApswConnection(onStandby!);
+      await rejects(reader.run(TOTAL), /I\/O error|readonly/);
+      await writer.run("ROLLBACK; PRAGMA wal_checkpoint(TRUNCATE)");
+      await sees(reader, TOTAL, "60000");
+    }
   },
 
   async "a directory or link can have the name of a side file"({ owner, standby }) {

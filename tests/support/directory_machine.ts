@@ -68,6 +68,11 @@ export class DirectoryMachine {
     );
   }
 
+  /** Makes the cluster's journals look as if a release before 0.13 had written them. */
+  hideJournalMarks() {
+    this.afterQuery = (_, rows) => rows.map((row) => "target" in row ? { ...row, target: "" } : row);
+  }
+
   sleep(delayMs: number) {
     return sleep(this.fixture.cluster.network.clock, delayMs);
   }

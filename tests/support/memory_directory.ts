@@ -10,7 +10,9 @@ const TICK_MS = 4;
 const UNSYNCED_STATES_MAX = 60;
 
 /** The failure of a system call. */
-export class DiskError extends Error {}
+export class DiskError extends Error {
+  readonly errno = 5;
+}
 
 /** It is replaced at each change, so a copy of the tables is a snapshot. */
 interface Inode extends Attributes {

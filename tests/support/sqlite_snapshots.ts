@@ -31,6 +31,15 @@ export const TABLE = `CREATE TABLE t (n, text);
 /** Leaves a transaction open that has already written to the database. */
 export const UNFINISHED = "PRAGMA cache_size = 1; BEGIN; UPDATE t SET text = text || text;";
 
+/** Writes the journal under SQLite's lock, which then ends as it does if the process dies. */
+export async function putAsSqlite(files: GuardedFiles, snapshot: Snapshot, prefix = "") {
+  const { "app.db": database, ...sides } = snapshot;
+  await files.put(`${prefix}app.db`, database!);
+  files.guard.noteLocks(files.file(`${prefix}app.db`), { isLocked: true, isReserved: true });
+  await putSnapshot(files, sides, prefix);
+  files.guard.noteLocks(files.file(`${prefix}app.db`), { isLocked: false });
+}
+
 export async function putSnapshot(files: GuardedFiles, snapshot: Snapshot, prefix = "") {
   for (const [name, bytes] of Object.entries(snapshot)) await files.put(prefix + name, bytes);
 }

@@ -1,3 +1,4 @@
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, Term } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -16,6 +17,8 @@ import { readRows } from "./stored_state.ts";
 const HOLD_MS = LIMITS.mountLeaseMs * 1.02;
 /** The delay before a failed read or write of the table is retried. */
 const RETRY_MS = 250;
+/** The next owner usually follows within seconds, so few ends must be remembered. */
+const ENDS_MAX = 1_000;
 
 type EndReason = "released" | "expired" | "canceled" | "failed";
 
@@ -42,6 +45,8 @@ export class Leases {
   readonly #deps: MountDeps;
   readonly #byDatabase = new Map<string, Lease>();
   readonly #all = new Set<Lease>();
+  /** How the last lease of each database ended during this term. */
+  readonly #lastEnds = new RecentMap<string, EndReason>(ENDS_MAX);
   #loading: Promise<void> | undefined;
   #loadAtMs: Milliseconds = -Infinity;
   #isClosed = false;
@@ -58,6 +63,12 @@ export class Leases {
 
   of(database: string): Lease | undefined {
     return this.#byDatabase.get(database);
+  }
+
+  /** Whether the database's former owner is known not to have released its lease. */
+  hasExpired(database: string): boolean {
+    const end = this.#lastEnds.get(database);
+    return end === "expired" || end === "canceled";
   }
 
   find(owner: string): Lease | undefined {
@@ -140,7 +151,10 @@ export class Leases {
       lease.untilMs = clock.nowMs() + RETRY_MS;
     }
     if (!this.#all.delete(lease)) return;
-    for (const name of lease.databases.keys()) this.#byDatabase.delete(name);
+    for (const name of lease.databases.keys()) {
+      this.#byDatabase.delete(name);
+      if (lease.end !== "failed") this.#lastEnds.set(name, lease.end!);
+    }
   }
 
   #end(lease: Lease, reason: EndReason): void {

@@ -87,7 +87,9 @@ export class MountService implements MountOwners {
     }
     lease.report = reportIn(request);
     await this.#renew(leases, lease, deadlineMs);
-    return { owner: lease.owner, leaseMs: LIMITS.mountLeaseMs };
+    const granted = { owner: lease.owner, leaseMs: LIMITS.mountLeaseMs };
+    const { directory } = request;
+    return directory ? { ...granted, followsExpiry: leases.hasExpired(directory.database) } : granted;
   }
 
   #addStandby(leases: Leases, request: MountRequest): void {

@@ -26,6 +26,8 @@ export interface WriteCall {
 /** The locks that SQLite's connections hold on a database. */
 export interface SqliteLocks {
   readonly isLocked: boolean;
+  /** Whether a connection has begun a write transaction without a WAL. */
+  readonly isReserved?: boolean;
   /** The process that holds the exclusive lock, if any. */
   readonly writerPid?: number | undefined;
 }
@@ -62,6 +64,10 @@ export interface ChangeGuard {
   close(file: GuardedFile): MaybePromise<void>;
   /** Whether the file's changes reach the cluster. */
   replicates(file: GuardedFile): boolean;
+  /** Whether the file is a hot journal that SQLite has written under its lock. */
+  isLiveJournal(file: GuardedFile): boolean;
+  /** Call before SQLite's shared lock is granted. Returns a promise if the database changes, and loses its journal. */
+  beforeLock(database: GuardedFile): Promise<void> | undefined;
   /** Call after each change to a file's locks. */
   noteLocks(file: GuardedFile, locks: SqliteLocks): void;
   /** Call before SQLite's exclusive lock on a database is released. It must be released even if this fails. */
@@ -122,6 +128,12 @@ export class StandbyGuard implements ChangeGuard {
   replicates(): boolean {
     return false;
   }
+
+  isLiveJournal(): boolean {
+    return false;
+  }
+
+  beforeLock(): undefined {}
 
   noteLocks(): void {}
 

@@ -77,6 +77,17 @@ export class ChunkHashes {
     return typeof this.#stored === "string" ? 1 : this.#stored.length / HASH_BYTES;
   }
 
+  /** Whether the file has only zeros, if anything. */
+  get isZero(): boolean {
+    return this.#used().length === 0;
+  }
+
+  copy(): ChunkHashes {
+    const hashes = new ChunkHashes();
+    hashes.#bytes = this.#bytes.slice();
+    return hashes;
+  }
+
   get(number: number): Uint8Array {
     return number < this.count
       ? this.#bytes.subarray(number * HASH_BYTES, (number + 1) * HASH_BYTES)

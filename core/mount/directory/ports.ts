@@ -11,9 +11,21 @@ export interface DirectoryPorts {
   readonly engine: EngineModule;
   /** Interrupts scans, downloads and imports. */
   readonly signal: Pick<CancelSignal, "aborted">;
+  /** Set while a mount covers the directory. */
+  readonly earlyUsers?: EarlyUsers | undefined;
   report(message: string): void;
   /** Returns the complete command that handles this directory's local changes, for messages. */
   commandTo(verb: "upload" | "set-aside", options?: MountRecord): string;
+}
+
+/** The SQLite connections that were opened before the directory was covered. */
+export interface EarlyUsers {
+  /** Resolves when their transactions have ended, and no other can begin. No file was changed for that. */
+  readonly idle: Promise<void>;
+  /** Takes their WALs from them for good. Returns whether any file has changed. Call it before the files are used. */
+  retireWals(): Promise<boolean>;
+  /** Call after files were deleted or set aside. */
+  retireReplaced(): Promise<void>;
 }
 
 /** Linearizable reads, which need no lease. */

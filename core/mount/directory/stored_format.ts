@@ -60,7 +60,7 @@ export interface FileRow extends Attributes {
   readonly inode: number;
   readonly version: number;
   readonly truncated: number;
-  /** A symbolic link's target, encoded like a path. */
+  /** A symbolic link's target, encoded like a path, or a journal's mark. See `journal_marks.ts`. */
   readonly target: string;
 }
 

@@ -1,6 +1,7 @@
 import { type Entry, stampOf } from "./entry.ts";
 import { DirectoryError } from "./errors.ts";
 import type { Exclusions } from "./exclusions.ts";
+import { JournalMarks } from "./journal_marks.ts";
 import type { LocalDirectory, LocalStatus } from "./ports.ts";
 import {
   type FileRow,
@@ -24,6 +25,9 @@ export type LocalChanges = Map<Path, LocalStatus | undefined>;
 /** The local directory, and the record of which of its files the cluster has. Only those may be overwritten. */
 export class WorkingCopy {
   readonly byPath: Map<Path, Entry> = new Map();
+  readonly journalMarks: JournalMarks = new JournalMarks(this.byPath);
+  /** How often `reset` was called. */
+  resetCount = 0;
   /** The last position that was seen of each recent writer, with the newest at the end. */
   history: readonly Position[] = [];
 
@@ -55,6 +59,7 @@ export class WorkingCopy {
   reset(): void {
     this.byPath.clear();
     this.history = [];
+    this.resetCount++;
   }
 
   /** Whether a path has a row's inode and version, or is as absent as the row. */
@@ -90,7 +95,7 @@ export class WorkingCopy {
   /** Returns the paths that may have been added, changed or removed without the cluster. It reads no content. */
   async scan(turns: Turns): Promise<LocalChanges> {
     const changes: LocalChanges = new Map();
-    const unseen = new Set(this.byPath.keys());
+    const seen = new Set<Path>();
     for (const [path, status] of this.walk(TOP, (path, status) => this.isExcluded(path, status))) {
       await turns.step();
       if (status.isVolume) {
@@ -99,11 +104,11 @@ export class WorkingCopy {
         );
       }
       const entry = this.byPath.get(path);
-      unseen.delete(path);
+      seen.add(path);
       if (entry?.stamp === stampOf(status)) entry.accept(status);
       else changes.set(path, status);
     }
-    for (const path of unseen) changes.set(path, undefined);
+    await turns.each(this.byPath.keys(), (path) => seen.has(path) || changes.set(path, undefined));
     return changes;
   }
 }

@@ -36,6 +36,19 @@ export function journalHeaderOf(journal: ReadableFile): JournalHeader | undefine
 }
 
 /**
+ * Like `journalHeaderOf`, but it also returns undefined if the first record is complete and has a wrong checksum. A VFS can
+ * encrypt a page after SQLite has computed that, and only such a VFS can then restore the pages.
+ */
+export function readableJournalOf(journal: ReadableFile): JournalHeader | undefined {
+  const header = journalHeaderOf(journal);
+  if (header === undefined) return undefined;
+  const record = new Uint8Array(PAGE_NUMBER_BYTES + header.pageSize + 4);
+  const hasRecord = uint32At(bytesAt(journal, 0, JOURNAL_HEADER_BYTES), Header.recordCount) > 0 &&
+    journal.readAt(record, header.sectorSize) === record.length && uint32At(record, 0) > 0;
+  return hasRecord && savedPages(journal, header).next().done ? undefined : header;
+}
+
+/**
  * Yields the pages that a rollback would restore, with their offsets. Each one is valid until the next is read. A journal has a header
  * after each sync, and ends at the first invalid header or record.
  */

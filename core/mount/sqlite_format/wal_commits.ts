@@ -41,12 +41,17 @@ export class WalCommits {
   /** @param count the number of frames that were committed earlier */
   constructor(readonly layout: WalLayout, count: number, previous?: WalCommits) {
     this.#count = this.#validCount = count;
-    this.#hadInvalidCommit = previous !== undefined && previous.#hasInvalidCommit;
+    this.#hadInvalidCommit = previous !== undefined && previous.hasInvalidCommit;
   }
 
   /** The number of committed frames. */
   get count(): number {
     return this.#count;
+  }
+
+  /** Whether a commit of this or an earlier generation lacks valid checksums. */
+  get hasInvalidCommit(): boolean {
+    return this.#hadInvalidCommit || this.#validCount < this.#count;
   }
 
   /** The open file that wrote last. */
@@ -142,10 +147,6 @@ export class WalCommits {
       : "checksums";
   }
 
-  get #hasInvalidCommit(): boolean {
-    return this.#hadInvalidCommit || this.#validCount < this.#count;
-  }
-
   #startTransaction(): void {
     this.#firstPart = this.#doubtful = undefined;
     this.#freshFrame = -1;
@@ -183,7 +184,7 @@ export class WalCommits {
     const followsOwnHeader = this.#firstPart === "header" && isFresh && end > start + FRAME_HEADER_BYTES;
     if (isZeros(saltOf(header))) return followsOwnHeader;
     // If this writer's checksums work, a wrong one shows that a frame is still to be replaced.
-    if (this.#hasValidFrame && !this.#hasInvalidCommit) return false;
+    if (this.#hasValidFrame && !this.hasInvalidCommit) return false;
     const followsOwnPage = this.#firstPart === "page" && at < start + FRAME_HEADER_BYTES &&
       this.#fresh.covers(start, start + FRAME_HEADER_BYTES);
     return (followsOwnHeader || followsOwnPage) && hasCurrentSalt(header, bytesAt(wal, 0, WAL_HEADER_BYTES));

@@ -56,16 +56,22 @@ export function hasWalMagic(header: Uint8Array): boolean {
 }
 
 /** Returns the valid header of a WAL that has no frames. */
-export function walHeaderFor(pageSize: number, salt: bigint): Uint8Array {
+export function walHeaderFor(pageSize: number, salt: bigint, version = WAL_VERSION): Uint8Array {
   const header = Buffer.alloc(WAL_HEADER_BYTES);
   header.writeUInt32BE(WAL_MAGIC, WalHeader.magic);
-  header.writeUInt32BE(WAL_VERSION, WalHeader.version);
+  header.writeUInt32BE(version, WalHeader.version);
   header.writeUInt32BE(pageSize, WalHeader.pageSize);
   header.writeBigUInt64BE(salt, WalHeader.salt);
   const [first, second] = addToChecksum([0, 0], header.subarray(0, WalHeader.checksum), true);
   header.writeUInt32BE(first, WalHeader.checksum);
   header.writeUInt32BE(second, WalHeader.checksum + 4);
   return header;
+}
+
+/** Returns a valid header with an unknown version. SQLite fails on such a WAL, whereas it ignores an invalid one. */
+export function unusableWalHeader(): Uint8Array {
+  // It reads a header only if something follows.
+  return Uint8Array.of(...walHeaderFor(512, 0n, 0), 0);
 }
 
 export function saltOf(frame: Uint8Array): Uint8Array {
@@ -106,13 +112,14 @@ export function isValidFrame(frame: Uint8Array, walHeader: Uint8Array, previous:
 /**
  * Yields the frames that SQLite's recovery would accept, one for each frame that it reads. Those after the last one
  * with a page count belong to no commit.
+ * @param first the frames before it must be valid
  */
-export function* validFrames(wal: ReadableFile): Generator<WalFrame> {
+export function* validFrames(wal: ReadableFile, first = 0): Generator<WalFrame> {
   const header = bytesAt(wal, 0, WAL_HEADER_BYTES);
   const layout = WalLayout.of(header);
   if (layout === undefined) return;
   const bytes = new Uint8Array(layout.frameBytes);
-  for (let frame = 0; wal.readAt(bytes, layout.startOf(frame)) === bytes.length; frame++) {
+  for (let frame = first; wal.readAt(bytes, layout.startOf(frame)) === bytes.length; frame++) {
     if (!isValidFrame(bytes, header, checksumBefore(wal, layout, frame))) return;
     yield {
       page: uint32At(bytes, FrameHeader.page),

@@ -6,6 +6,8 @@ import { addToChecksum, WAL_VERSION } from "./wal_format.ts";
 export const WRITE_LOCK = 120;
 export const CHECKPOINT_LOCK = 121;
 export const READ_LOCKS = { first: 123, last: 127 } as const;
+/** A process locks this byte when it opens the index. */
+export const OPEN_LOCK = 128;
 
 /** The index starts with two copies of its header. */
 export const INDEX_HEADER_BYTES = 48;
@@ -46,6 +48,15 @@ export function indexHeaderOf(start: Uint8Array): IndexHeader | undefined {
     pageCount: numberAt(header, Header.pageCount),
     pageSize: pageSize === 1 ? 65_536 : pageSize,
   };
+}
+
+/** Returns valid headers with an unknown version. SQLite then neither uses nor rebuilds the index. */
+export function unusableIndexHeaders(): Uint8Array {
+  const header = new Uint8Array(INDEX_HEADER_BYTES);
+  header[Header.isInitialized] = 1;
+  const sums = addToChecksum([0, 0], header.subarray(0, Header.checksum), IS_LITTLE_ENDIAN);
+  new Uint32Array(header.buffer).set(sums, Header.checksum / 4);
+  return Uint8Array.of(...header, ...header);
 }
 
 /** Returns the offset of a frame's page number. Frames are counted from 0. */

@@ -64,7 +64,8 @@ export async function withMountContext<T>(
     { waitsForStart: command === "mount" },
   );
   const cluster = connectMounts({ ...options, urls: client.nodes.urls, token: renewed ?? options.token });
-  const context: MountContext = { cluster, queries: queriesOf(client, signal), report, signal };
+  const queriesUntil = (until: AbortSignal): ClusterQueries => queriesOf(client, until);
+  const context: MountContext = { cluster, queries: queriesUntil(signal), queriesUntil, report, signal };
   try {
     return await (command === "files" ? retryCommand(context, () => work(context)) : work(context));
   } finally {

@@ -51,12 +51,16 @@ export class LocalDisk implements LocalDirectory, Disposable {
     }
   }
 
-  open(path: Path, access: keyof typeof FLAGS): LocalFile {
-    const file = this.#at(path, (parent, name) => {
+  openDescriptor(path: Path, access: keyof typeof FLAGS): Descriptor {
+    return this.#at(path, (parent, name) => {
       // A FIFO that has taken the name must not block this thread.
       const open = (): Descriptor => parent.child(name, FLAGS[access] | Open.NOFOLLOW | Open.NONBLOCK, 0o600);
       return access === "create" ? open() : permittedChild(parent, name, open);
     });
+  }
+
+  open(path: Path, access: keyof typeof FLAGS): LocalFile {
+    const file = this.openDescriptor(path, access);
     return {
       status: () => localStatusOf(file.status()),
       readAt: (into, offset) => file.readAt(into, offset),

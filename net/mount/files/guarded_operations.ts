@@ -2,14 +2,16 @@ import { andThen, attempt, type MaybePromise } from "../../../core/base/async/ma
 import type { ChangeGuard, GuardedFile, WriteCall } from "../../../core/mount/directory/change_guard.ts";
 import { Rejection, type RejectionReason } from "../../../core/mount/directory/errors.ts";
 import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
-import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
+import { RESERVED_LOCK, SHARED_LOCK } from "../../../core/mount/database_locks.ts";
 import { overlaps, type RangeLock } from "../../../core/mount/range_locks.ts";
-import { WRITE_LOCK } from "../../../core/mount/sqlite_format/wal_index_format.ts";
+import { OPEN_LOCK, WRITE_LOCK } from "../../../core/mount/sqlite_format/wal_index_format.ts";
 import { localStatusOf } from "../directory/local_disk.ts";
 import { Errno, fromRaw, SystemError } from "../system/libc.ts";
+import { ForeignConnections } from "./foreign_connections.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode, rawPathOf } from "./local_inode.ts";
 import type { Namespace } from "./namespace.ts";
+import { isCallOf } from "./request_origin.ts";
 import { unnamedVolumeWarning } from "./single_file_volumes.ts";
 
 const FALLOC_KEEP_SIZE = 1;
@@ -34,6 +36,7 @@ export class GuardedOperations {
   readonly #guard: ChangeGuard | undefined;
   readonly #names: Pick<Namespace, "isReplicated" | "mapped">;
   readonly #report: (message: string) => void;
+  readonly #foreign: ForeignConnections;
   readonly #synced = new WeakSet<OpenFile>();
   readonly #checkedForVolume = new WeakSet<OpenFile>();
 
@@ -45,6 +48,7 @@ export class GuardedOperations {
     this.#guard = guard;
     this.#names = names;
     this.#report = report;
+    this.#foreign = new ForeignConnections(report);
   }
 
   access<T>(inode: Inode, isWriting: boolean, work: () => MaybePromise<T>): MaybePromise<T> {
@@ -100,6 +104,23 @@ export class GuardedOperations {
     );
   }
 
+  /** Call before a file is opened for reading and writing, as SQLite does to roll a journal back. */
+  beforeUpdate(inode: Inode, thread: number): void {
+    if (!(inode instanceof LocalInode) || !this.#guard?.isLiveJournal(fileOf(inode))) return;
+    this.#foreign.requireLock(inode, (pid) => isCallOf(pid, thread));
+  }
+
+  /** Call before each lock. See `ChangeGuard.beforeLock` for the result. */
+  beforeLock(inode: Inode, lock: RangeLock): Promise<void> | undefined {
+    if (!(inode instanceof LocalInode) || lock.type === "unlock") return undefined;
+    if (isSqliteLock(lock)) return this.#guard?.beforeLock(fileOf(inode));
+    const opensIndex = lock.first === OPEN_LOCK && lock.last === OPEN_LOCK &&
+      inode.links[0]?.name.endsWith("-shm");
+    if (opensIndex && this.#guard?.replicates(fileOf(inode))) {
+      this.#foreign.requireLock(inode, (pid) => pid === lock.pid);
+    }
+  }
+
   /** Call for each lock. A connection's first one reveals a database that it has reached without its WAL. */
   warnOfVolume(inode: Inode, opened: OpenFile, lock: RangeLock): void {
     if (!(inode instanceof LocalInode) || !isSqliteLock(lock) || this.#checkedForVolume.has(opened)) return;
@@ -128,8 +149,10 @@ export class GuardedOperations {
       ? guard.endWalWriteLock(file, this.#names.mapped(inode))
       : undefined;
     return andThen(andThen(checked, work), (result) => {
+      this.#foreign.noteLocks(inode);
       guard.noteLocks(file, {
         isLocked: locks.some(isSqliteLock),
+        isReserved: locks.writerAt(RESERVED_LOCK) !== undefined,
         writerPid: locks.writerAt(SHARED_LOCK)?.pid,
       });
       return result;

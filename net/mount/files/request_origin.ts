@@ -11,8 +11,13 @@ export function originOf({ thread }: Pick<Request, "thread">, handle?: number, o
   };
 }
 
+/** Whether a thread may belong to a lock's process. Both are 0 outside this process's PID namespace. */
+export function isCallOf(pid: number, thread: number): boolean {
+  return pid === 0 ? thread === 0 : isThreadOf(pid, thread);
+}
+
 /** A request names its thread, and a lock names its process. Signal 0 only checks that they belong together. */
-function isThreadOf(pid: number, thread: number): boolean {
+export function isThreadOf(pid: number, thread: number): boolean {
   return thread !== 0 &&
     (libc.numericSyscall(Syscall.tgkill, pid, thread, 0) === 0 || errno() !== Errno.SRCH);
 }

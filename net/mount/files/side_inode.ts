@@ -1,6 +1,6 @@
 import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import { RangeLocks } from "../../../core/mount/range_locks.ts";
-import { WAL_HEADER_BYTES, walHeaderFor } from "../../../core/mount/sqlite_format/wal_format.ts";
+import { walHeaderFor, WalLayout } from "../../../core/mount/sqlite_format/wal_format.ts";
 import { Caching } from "../fuse/replies.ts";
 import { type Descriptor, type FileStatus, Mode } from "../system/descriptor.ts";
 import { Errno, hasErrno, Open, type RawText, SystemError } from "../system/libc.ts";
@@ -24,7 +24,7 @@ export function openBelow(root: Descriptor, path: RawText, flags: number): Descr
 
 /**
  * A journal, WAL or WAL index on a standby. The owner deletes and creates these files while a reader keeps them open,
- * so this inode shows whichever file has its path. It is empty while there is none, or while the file is hidden.
+ * so this inode shows whichever file has its path. It is empty while there is none. SQLite gets a substitute.
  */
 export class SideInode implements Inode, OpenFile {
   readonly locks: RangeLocks = new RangeLocks();
@@ -32,12 +32,10 @@ export class SideInode implements Inode, OpenFile {
   readonly #root: Descriptor;
   readonly #views: () => CommittedView[];
   #status: FileStatus;
-  /** A new salt in a substitute WAL makes SQLite drop its cached pages. */
-  #salt = 1n;
 
   /**
    * @param status gives the owner and the mode until the file exists
-   * @param views returns the views of the database while SQLite has locked it
+   * @param views returns the views of the database while SQLite uses it
    */
   constructor(
     readonly id: number,
@@ -52,18 +50,14 @@ export class SideInode implements Inode, OpenFile {
     this.#views = views;
   }
 
-  /** Call when the database has changed, before the kernel drops its cache. */
-  noteChange(): void {
-    this.#salt++;
-  }
-
+  /** All programs see the same size, because the kernel cuts everyone's reads at the one that it saw last. */
   status(): FileStatus {
     using file = this.#open(Open.PATH);
     const status = this.#status = file?.status() ?? { ...this.#status, size: 0, blocks: 0 };
     return {
       ...status,
       inode: FIRST_NUMBER + BigInt(this.id),
-      size: this.#substituteFor(file)?.length ?? status.size,
+      size: Math.max(status.size, this.#minimumSize),
     };
   }
 
@@ -71,12 +65,35 @@ export class SideInode implements Inode, OpenFile {
     return (flags & Open.ACCMODE) === Open.RDONLY ? this : this.write();
   }
 
+  /** Opens the file for a connection, which gets its pages from the database. The kernel's cache keeps the real bytes. */
+  openSubstitute(): OpenFile {
+    const { write, sync, close } = this;
+    const read = (at: number, length: number): Uint8Array => {
+      const [view] = this.#views();
+      // SQLite fails on such a journal if it is hot.
+      if (view === undefined || view.unreadable === "journal" && this.path.endsWith("-journal")) {
+        return this.read(at, length);
+      }
+      const bytes = new Uint8Array(length);
+      const wal = this.path.endsWith("-wal") ? view.emptyWal : undefined;
+      if (wal !== undefined) bytes.set(walHeaderFor(wal.pageSize, wal.salt).subarray(at, at + length));
+      return bytes;
+    };
+    return {
+      caching: Caching.none | Caching.kept,
+      read,
+      write,
+      truncate: write,
+      allocate: write,
+      sync,
+      close,
+    };
+  }
+
   read(at: number, length: number): Uint8Array {
     using file = this.#open(Open.RDONLY);
-    const substitute = this.#substituteFor(file);
-    if (substitute !== undefined) return substitute.subarray(at, at + length);
     const bytes = new Uint8Array(length);
-    return bytes.subarray(0, file?.readAt(bytes, at) ?? 0);
+    return bytes.subarray(0, Math.max(file?.readAt(bytes, at) ?? 0, this.#minimumSize - at));
   }
 
   write(): never {
@@ -100,18 +117,15 @@ export class SideInode implements Inode, OpenFile {
   close(): void {}
 
   /**
-   * Returns the content to show for a WAL that is in use and has no frames. Without a header, a read-only connection
-   * assumes a change before each transaction, so a backup in steps restarts forever. With nothing after the header, it
-   * fails with `SQLITE_PROTOCOL`.
+   * A WAL that is in use has space for one frame. Without a header, a read-only connection assumes a change before each
+   * transaction, so a backup in steps restarts forever. With nothing after the header, it fails with `SQLITE_PROTOCOL`.
    */
-  #substituteFor(file: Descriptor | undefined): Uint8Array | undefined {
-    const pageSize = this.path.endsWith("-wal") ? this.#views()[0]?.walPageSize : undefined;
-    if (pageSize === undefined || (file?.status().size ?? 0) > WAL_HEADER_BYTES) return undefined;
-    return Uint8Array.of(...walHeaderFor(pageSize, this.#salt), 0);
+  get #minimumSize(): number {
+    const wal = this.path.endsWith("-wal") ? this.#views()[0]?.emptyWal : undefined;
+    return wal === undefined ? 0 : new WalLayout(wal.pageSize).startOf(1);
   }
 
   #open(flags: number): Descriptor | undefined {
-    const isHidden = this.path.endsWith("-journal") && this.#views().some((view) => view.hidesJournal);
-    return isHidden ? undefined : openBelow(this.#root, this.path, flags);
+    return openBelow(this.#root, this.path, flags);
   }
 }

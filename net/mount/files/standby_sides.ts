@@ -2,7 +2,6 @@ import { SIDE_SUFFIX } from "../../../core/mount/directory/exclusions.ts";
 import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
 import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
-import { SIDES } from "../../../core/mount/mounted_database.ts";
 import type { Descriptor } from "../system/descriptor.ts";
 import { Errno, Open, SystemError } from "../system/libc.ts";
 import { identityOf, type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.ts";
@@ -28,7 +27,7 @@ export class StandbySides {
 
   /**
    * Returns undefined unless the name is a side file's. A reader in WAL mode needs both of its files, so they exist
-   * while their database is locked. The kernel must not remember that one is missing.
+   * while such a database is locked.
    */
   find({ parent, name }: Link, newId: () => number): SideInode | undefined {
     const directory = SIDE_SUFFIX.test(name) ? rawPathOf(parent) : undefined;
@@ -37,7 +36,7 @@ export class StandbySides {
     using file = openBelow(this.#root, path, Open.PATH);
     if (file === undefined && hasEntry(parent, name)) return undefined;
     const database = databaseOf(path);
-    const [locked] = path.endsWith("-journal") ? [] : this.#lockedAt(database);
+    const locked = this.#lockedAt(database).find(({ view }) => view.mayUseWal && !path.endsWith("-journal"));
     const status = (file ?? locked?.file)?.status();
     if (status === undefined) throw new SystemError(Errno.NOENT);
     const views = (): CommittedView[] => this.#lockedAt(database).map(({ view }) => view);
@@ -52,11 +51,6 @@ export class StandbySides {
     return side;
   }
 
-  /** Returns the side files of a database that the kernel knows. */
-  of(database: Path): SideInode[] {
-    return SIDES.flatMap((side) => this.#sides.get(`${database}-${side}`) ?? []);
-  }
-
   /** Whether a WAL index belongs to the file that now has its database's path. */
   isCurrent(index: SideInode): boolean {
     this.#retireIndex(databaseOf(index.path));
@@ -65,8 +59,8 @@ export class StandbySides {
 
   /** A replacement gets a new index, whose locks are independent of the former file's connections. */
   #retireIndex(database: Path): void {
-    const index = this.#sides.get(`${database}-shm`);
-    if (index !== undefined && this.#indexed.get(index) !== this.#identityAt(database)) {
+    const [index, identity] = [this.#sides.get(`${database}-shm`), this.#identityAt(database)];
+    if (index !== undefined && identity !== undefined && this.#indexed.get(index) !== identity) {
       this.#sides.delete(index.path);
     }
   }

@@ -51,7 +51,7 @@ export async function setAsideLocalChanges(state: DirectoryState): Promise<strin
   // If this is interrupted, its half-downloaded files must not look like edits.
   await manifest.markInUse();
   await state.replaceLocalChanges(comparison);
-  await manifest.close(true);
+  await state.closeCleanly();
   return edits === ""
     ? `There were no local changes; the directory now has the files of ${record.database}`
     : `Replaced the local changes with the files of ${record.database} (${edits})`;
@@ -76,7 +76,7 @@ export async function uploadLocalChanges(
   const head = await tree.head();
   if (!head?.isComplete) {
     await uploadFirstCopy(state, remote, importNamed, () => {});
-    await manifest.close(true);
+    await state.closeCleanly();
     return `Uploaded the first copy of the files to ${record.database}`;
   }
   if (!hasOwnOptions) state.requireFollowable(head);
@@ -100,7 +100,7 @@ export async function uploadLocalChanges(
   if (addsNamed) await importNamed();
   await uploadChanges(state, remote, plan.listing, plan.changes);
   if (!addsNamed) await importNamed();
-  await manifest.close(true);
+  await state.closeCleanly();
   return summary === ""
     ? "There were no local changes"
     : `Uploaded the local changes to ${record.database} (${summary})`;

@@ -13,18 +13,26 @@ import { dataOf, HashedFile } from "../standby/hashed_file.ts";
 import { partsOf } from "../unnamed/sqlite_files.ts";
 import { type Path, typeOf } from "../stored_format.ts";
 
-/** Returns the comparison without the repaired files' changes. The rest are set aside whole. */
-export async function repairLeftovers(state: DirectoryState, comparison: Comparison): Promise<Comparison> {
+/**
+ * Returns the comparison without the repaired files' changes. The rest are set aside whole.
+ * @param traces if given, only these are repaired, and nothing of them is kept
+ */
+export async function repairLeftovers(
+  state: DirectoryState,
+  comparison: Comparison,
+  traces?: ReadonlySet<Path>,
+): Promise<Comparison> {
   const { copy, tree, turns, setAside } = state;
   const changes = new Map(comparison.changes);
   const repaired: Path[] = [];
   const check = new ContentCheck(copy.disk, tree, turns);
-  for await (const verdict of check.verdicts(claimsOf(state, comparison), "all differences")) {
+  const claims = claimsOf(state, comparison).filter(({ path }) => traces?.has(path) ?? true);
+  for await (const verdict of check.verdicts(claims, "all differences")) {
     const { path, status, hashes, differing } = verdict;
     const recorded = copy.byPath.get(path)?.hashes ?? new ChunkHashes();
     const own = [...differing].filter((number) => !recorded.has(number, hashes.get(number)));
     const hasOtherParts = partsOf(path).some((part) => part !== path && comparison.changes.get(part)?.size);
-    if (own.length > 0 || hasOtherParts) {
+    if (traces === undefined && (own.length > 0 || hasOtherParts)) {
       if (status.size < LARGE_FILE_BYTES || own.length > chunkCountOf(status.size) / 2) continue;
       await setAside.copy(path, runsOf(own), turns);
     }
@@ -32,6 +40,7 @@ export async function repairLeftovers(state: DirectoryState, comparison: Compari
     changes.delete(path);
     repaired.push(path);
   }
+  for (const path of traces ?? []) if (changes.has(path) && copy.disk.status(path)) copy.disk.remove(path);
   const unproven = comparison.unproven.filter((path) => changes.has(path));
   return { ...comparison, changes, unproven, retouched: comparison.retouched.concat(repaired) };
 }

@@ -16,7 +16,7 @@ import {
 import type { Turns } from "../turns.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
-const SET_ASIDE = `${PRIVATE}/set-aside`;
+export const SET_ASIDE: Path = `${PRIVATE}/set-aside`;
 /** An operator may delete the files at any time, so they are counted again this often, up to a limit. */
 const COUNT_EVERY_MS = 10_000;
 const COUNT_MAX = 1_000;
@@ -76,6 +76,26 @@ export class SetAside {
       this.#split.push(path);
     }
     await disk.syncAll();
+  }
+
+  /** Copies whole files that the cluster has too, and returns their directory. */
+  async keep(paths: readonly Path[], turns: Turns): Promise<string> {
+    const { disk } = this.#copy;
+    const directory = this.#unusedDirectory();
+    const bytes = paths.reduce((sum, path) => sum + (disk.status(path)?.size ?? 0), 0);
+    if (disk.freeBytes() < bytes * (1 + SPARE_SHARE)) {
+      throw new Error("the disk has no space for a copy of it");
+    }
+    for (const path of paths) {
+      using source = disk.open(path, "read");
+      const [status, target] = [source.status(), joinPath(directory, path)];
+      this.#copy.makeDirectories(parentOf(target));
+      await this.#copyBytes(source, 0, status.size, target, turns);
+      disk.setAttributes(target, { ...status, mode: status.mode & ~SET_ID_BITS });
+    }
+    await disk.syncAll();
+    this.#countedMs = -Infinity;
+    return textOfPath(`${disk.path}/${directory}`);
   }
 
   /** Reports the files that were moved since the last call. */

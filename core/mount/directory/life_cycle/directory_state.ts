@@ -7,10 +7,12 @@ import { DirectoryError, listed } from "../errors.ts";
 import { Exclusions } from "../exclusions.ts";
 import { Follower } from "../standby/follower.ts";
 import { repairLeftovers } from "../differences/leftovers.ts";
+import { committedDigests } from "../differences/reader_traces.ts";
 import { Manifest } from "./manifest.ts";
 import type { DirectoryPorts } from "../ports.ts";
 import { SetAside } from "../differences/set_aside.ts";
 import { Shipper } from "../owner/shipper.ts";
+import type { Path } from "../stored_format.ts";
 import { type Head, StoredTree } from "../standby/stored_tree.ts";
 import { TrackedTree } from "../owner/tracked_tree.ts";
 import { TreeWriter } from "../owner/tree_writer.ts";
@@ -71,15 +73,25 @@ export class DirectoryState {
     return compare(this.copy, this.tree, this.turns, this.manifest.lastStop === "power loss");
   }
 
-  /** Makes the directory equal to the cluster's, and sets aside what differs. It must be marked as in use. */
-  async replaceLocalChanges(comparison: Comparison): Promise<void> {
+  /**
+   * Makes the directory equal to the cluster's, and sets aside what differs. It must be marked as in use.
+   * @param traces the changes that need not be kept
+   */
+  async replaceLocalChanges(comparison: Comparison, traces?: ReadonlySet<Path>): Promise<void> {
     try {
-      const rest = this.manifest.lastStop === "clean" ? comparison : await repairLeftovers(this, comparison);
+      const hasRepairs = this.manifest.lastStop !== "clean" || (traces?.size ?? 0) > 0;
+      const rest = hasRepairs ? await repairLeftovers(this, comparison, traces) : comparison;
       await this.follower.apply(rest, "set aside");
     } finally {
       this.setAside.finishPass();
     }
     this.reportRestoredOwners(comparison);
+  }
+
+  /** Records that the cluster has had every local file, so that any later difference is an edit or a reader's trace. */
+  async closeCleanly(): Promise<void> {
+    // Without the digests, a reader's checkpoint only counts as an edit.
+    await this.manifest.close(true, await committedDigests(this).catch(() => []));
   }
 
   reportRestoredOwners({ reowned }: Pick<Comparison, "reowned">): void {
@@ -105,14 +117,16 @@ export class DirectoryState {
     const { copy, ports, record } = this;
     const { lease } = remote;
     const garbage = new Set(head === undefined ? [] : await this.tree.garbage());
-    for (const { inode } of copy.entries()) {
+    await this.turns.each(copy.entries(), ({ inode }) => {
       if (garbage.has(inode) || inode > head!.lastInode) {
         throw this.tree.corrupt(`inode ${inode} is not allocated`);
       }
-    }
+    });
     await retrying(lease, (timeoutMs) => lease.ports.cluster.recordMount(lease.owner, record, timeoutMs));
     const writer = new TreeWriter(remote, record, garbage, ports);
-    return new TrackedTree(copy, new Shipper(copy, writer, head?.lastInode ?? 0, ports, onShipped));
+    const tracked = new TrackedTree(copy, new Shipper(copy, writer, head?.lastInode ?? 0, ports, onShipped));
+    await this.turns.each(copy.entries(), (entry) => tracked.adopt(entry));
+    return tracked;
   }
 }
 

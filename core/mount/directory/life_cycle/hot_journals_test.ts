@@ -11,13 +11,13 @@ import { withMachines } from "../../../../tests/support/directory_machine.ts";
 import { sized } from "../../../../tests/support/rotation.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import {
+  putAsSqlite,
   putSnapshot,
   type Snapshot,
   snapshotsAfter,
   TABLE,
   UNFINISHED,
 } from "../../../../tests/support/sqlite_snapshots.ts";
-import { JOURNAL_MAGIC } from "../../sqlite_format/journal_format.ts";
 
 function randomCrash(random: SeededRandom): Snapshot {
   const settings = `PRAGMA page_size = ${random.pick([512, 1_024, 4_096])};
@@ -36,8 +36,9 @@ Deno.test("a successor rolls back each hot journal as SQLite would, and replicat
   withMachines(async (a, b) => {
     const random = new SeededRandom(1);
     const crashes = Array.from({ length: sized(8, 30) }, () => randomCrash(random));
-    for (const [at, crash] of crashes.entries()) await putSnapshot(a.unmounted, crash, `${at}/`);
-    await a.upload();
+    const files = await a.mount();
+    for (const [at, crash] of crashes.entries()) await putAsSqlite(files, crash, `${at}/`);
+    await a.stop();
     await b.mount();
     await b.stop();
     strictEqual(b.log.match(/Rolled back/g)?.length, crashes.length);
@@ -58,17 +59,21 @@ Deno.test("a successor leaves the side files that only the application can use",
     const hot = snapshotsAfter([TABLE + UNFINISHED])[0]!;
     const [database, journal] = [hot["app.db"]!, hot["app.db-journal"]!];
     const encrypted = (bytes: Uint8Array) => bytes.map((byte) => byte ^ 0x55);
-    const superJournal = Uint8Array.of(0, 0, 0, 0, 47, 0, 0, 0, 1, 0, 0, 0, 47, ...JOURNAL_MAGIC);
     const cases: Snapshot[] = [
       { ...hot, "app.db": encrypted(database) },
       { ...hot, "app.db-journal": encrypted(journal) },
-      { ...hot, "app.db-journal": Buffer.concat([journal, superJournal]) },
-      { "app.db-journal": journal },
+      // Only the pages are encrypted, after their checksums were computed.
+      {
+        ...hot,
+        "app.db-journal": journal.map((byte, at) => at >= 516 && at < 516 + 4_096 ? byte ^ 0x55 : byte),
+      },
       snapshotsAfter([`PRAGMA journal_mode = PERSIST; ${TABLE}`])[0]!,
       snapshotsAfter([`PRAGMA journal_mode = WAL; ${TABLE}`])[0]!,
     ];
-    for (const [at, snapshot] of cases.entries()) await putSnapshot(a.unmounted, snapshot, `${at}/`);
-    await a.upload();
+    const files = await a.mount();
+    for (const [at, snapshot] of cases.entries()) await putAsSqlite(files, snapshot, `${at}/`);
+    await files.put("alone.db-journal", journal);
+    await a.stop();
     await b.mount();
     deepStrictEqual([b.disk.describe(), b.log], [a.disk.describe(), ""]);
   }));
@@ -76,12 +81,71 @@ Deno.test("a successor leaves the side files that only the application can use",
 Deno.test("a rollback that fails only warns, and the next owner repeats it", () =>
   withMachines(async (a, b) => {
     const [committed, hot] = snapshotsAfter([TABLE, UNFINISHED]);
-    await putSnapshot(a.unmounted, hot!);
-    await a.upload();
+    await putAsSqlite(await a.mount(), hot!);
+    await a.stop();
     a.disk.isFull = true;
     await a.mount();
     match(a.log, /Warning: cannot roll back the unfinished transaction in app.db: No space/);
     await a.stop();
     await b.mount();
     ok(Buffer.compare(b.disk.bytes("app.db"), committed!["app.db"]!) === 0);
+  }));
+
+Deno.test("a journal that SQLite did not leave for this database keeps its bytes, even after a crash and a lock", () =>
+  withMachines(async (a, b) => {
+    const [committed, hot] = snapshotsAfter([TABLE, UNFINISHED]);
+    const files = await a.mount();
+    await putSnapshot(files, hot!, "uploaded/");
+    await files.put("indexed/app.db", hot!["app.db"]!);
+    files.guard.noteLocks(files.file("indexed/app.db"), { isLocked: true });
+    await files.put("indexed/app.db-journal", hot!["app.db-journal"]!);
+    for (const name of ["before", "replaced", "overwritten"]) await putAsSqlite(files, hot!, `${name}/`);
+    await files.guard.sync();
+    await files.rename("before", "moved");
+    await files.put("replaced/new", committed!["app.db"]!);
+    await files.rename("replaced/new", "replaced/app.db");
+    await files.write("overwritten/app.db", 0, committed!["app.db"]!);
+    await files.guard.sync();
+    const expected = a.disk.describe();
+    await a.crash();
+    for (const machine of [a, b]) {
+      const { guard } = await machine.mount();
+      for (const name of ["uploaded", "indexed", "moved", "replaced", "overwritten"]) {
+        strictEqual(guard.beforeLock(machine.unmounted.file(`${name}/app.db`)), undefined);
+      }
+      deepStrictEqual([machine.disk.describe(), machine.log], [expected, ""]);
+      await machine.stop();
+    }
+  }));
+
+Deno.test("an earlier release's journal is rolled back only after a crash, at the first lock, and with a copy", () =>
+  withMachines(async (a, b) => {
+    const [committed, hot] = snapshotsAfter([TABLE, UNFINISHED]);
+    const isAt = (machine: typeof a, snapshot: typeof hot, path = "app.db") =>
+      Buffer.compare(machine.disk.bytes(path), snapshot![path.split("/").at(-1)!]!) === 0;
+    await putSnapshot(a.unmounted, hot!);
+    await a.upload();
+    a.hideJournalMarks();
+    const clean = await a.mount();
+    strictEqual(clean.guard.beforeLock(clean.file("app.db")), undefined);
+
+    // The lease expires, which is all that another machine can know.
+    a.life.isOver = true;
+    await b.sleep(11_000);
+    b.hideJournalMarks();
+    await b.mount();
+    ok(isAt(b, hot));
+    await b.stop();
+
+    // That owner has recorded its doubt for the next one.
+    a.afterQuery = (_, rows) => rows;
+    await a.setAside();
+    const files = await a.mount();
+    ok(isAt(a, hot));
+    await Promise.all([1, 2].map(() => files.guard.beforeLock(files.file("app.db"))));
+    ok(isAt(a, committed));
+    strictEqual(a.disk.status("app.db-journal"), undefined);
+    const [, kept] = /^Rolled back .* The former files are in .*(\.walraft\/set-aside\/\S+)\n$/.exec(a.log)!;
+    ok(isAt(a, hot, `${kept}/app.db`) && isAt(a, hot, `${kept}/app.db-journal`));
+    strictEqual(files.guard.beforeLock(files.file("app.db")), undefined);
   }));

@@ -9,6 +9,7 @@ import { DirectoryError } from "../errors.ts";
 import { PRIVATE } from "../exclusions.ts";
 import type { DirectoryPorts, LocalDirectory } from "../ports.ts";
 import { type Path, type Position, typeOf } from "../stored_format.ts";
+import { Turns } from "../turns.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
 const MANIFEST = `${PRIVATE}/manifest-1.json`;
@@ -22,7 +23,7 @@ const TICK_MS = 30;
 const SAVE_DELAY_MS = 2_000;
 const SAVE_DELAY_MS_PER_PATH = 0.3;
 const SAVE_DELAY_MS_PER_HASH = 0.01;
-/** Their JSON is small enough for V8's young generation, which frees it soon. */
+/** One turn writes this many. Their JSON is small enough for V8's young generation, which frees it soon. */
 export const ENTRIES_PER_WRITE = 500;
 
 type SavedEntry = [
@@ -45,6 +46,8 @@ interface Saved {
   readonly hashes: readonly (string | null)[];
   /** The last positions of earlier writers. */
   readonly earlier: readonly Position[];
+  /** See `committedDigests`. Only a clean stop saves any. */
+  readonly committed: readonly string[];
 }
 
 /** After a `crash` of the mount, the disk has all of its writes. After a `power loss`, it may lack any. */
@@ -63,6 +66,8 @@ export class Manifest {
   readonly lastStop: LastStop = "clean";
   /** The options with which the entries were saved. */
   readonly lastRecord: MountRecord | undefined;
+  /** The digests from the last stop. */
+  readonly committed: ReadonlySet<string> = new Set();
   readonly #copy: WorkingCopy;
   readonly #record: MountRecord;
   readonly #ports: DirectoryPorts;
@@ -85,6 +90,7 @@ export class Manifest {
     }
     if (saved === undefined) return;
     this.lastRecord = saved.record;
+    this.committed = new Set(saved.committed);
     copy.history = [...saved.earlier, saved.position];
     const all = saved.entries.concat(saved.changing);
     for (const [index, [inode, type, version, truncated, stamp, ...paths]] of all.entries()) {
@@ -133,11 +139,11 @@ export class Manifest {
   }
 
   /** @param isClean whether the cluster has had every local file, so that any later difference is an edit */
-  async close(isClean: boolean): Promise<void> {
+  async close(isClean: boolean, committed: readonly string[] = []): Promise<void> {
     const { disk } = this.#copy;
     this.abandon();
     if (isClean) await disk.syncAll();
-    await this.#saveOrWarn();
+    await this.#saveOrWarn(committed);
     if (!isClean || this.#hasFailed) return;
     for (const path of [...this.#markers(IN_USE), ...this.#markers(IMPORTING)]) disk.remove(path);
     await disk.syncDirectory(PRIVATE);
@@ -165,8 +171,8 @@ export class Manifest {
     await disk.syncDirectory(PRIVATE);
   }
 
-  #saveOrWarn(): Promise<unknown> {
-    return this.#saving = this.#saving.then(() => this.#save()).then(
+  #saveOrWarn(committed: readonly string[] = []): Promise<unknown> {
+    return this.#saving = this.#saving.then(() => this.#save(committed)).then(
       () => this.#hasFailed = false,
       (error) => {
         const consequence = "No data is lost, but the next start will compare more files with the cluster's";
@@ -180,29 +186,33 @@ export class Manifest {
     );
   }
 
-  async #save(): Promise<void> {
+  /**
+   * Writes the JSON of a `Saved` in slices, between which the files may change. Each entry is true on its own, and the
+   * position comes last, so that no entry is newer.
+   */
+  async #save(committed: readonly string[]): Promise<void> {
     const copy = this.#copy;
-    const candidates = [...copy.entries()];
-    const stamps = candidates.map(({ stamp }) => stamp);
+    const { resetCount } = copy;
+    const stamps = new Map<Entry, string>();
+    await new Turns(this.#ports.clock).each(copy.entries(), (entry) => stamps.set(entry, entry.stamp));
     await sleep(this.#ports.clock, TICK_MS);
-    const isSettled = ({ stamp }: Entry, index: number): boolean => stamp !== "" && stamp === stamps[index];
-    const entries = candidates.filter((entry, index) => entry.paths.length > 0 && isSettled(entry, index));
-    const changing = candidates.filter((entry, index) =>
-      entry.paths.length > 0 && !isSettled(entry, index) && entry.type === "file"
-    );
-    this.#hashCount = entries.concat(changing).reduce((sum, { hashes }) => sum + (hashes?.count ?? 0), 0);
-    const head = { record: this.#record, position: copy.position, earlier: copy.history.slice(0, -1) };
     const temporary = `${MANIFEST}.new`;
     copy.makeDirectories(PRIVATE);
     using file = copy.disk.open(temporary, copy.disk.status(temporary) === undefined ? "create" : "write");
     file.truncate(0);
+    let at = 0;
+    const write = (text: string): void => {
+      const bytes = Buffer.from(text);
+      file.writeAt(bytes, at);
+      at += bytes.length;
+    };
     try {
-      let at = 0;
-      for (const text of jsonOf(head, entries, changing)) {
-        const bytes = Buffer.from(text);
-        file.writeAt(bytes, at);
-        at += bytes.length;
-      }
+      write(`{"record":${JSON.stringify(this.#record)}`);
+      await this.#writeEntries(stamps, write);
+      // The entries belong to a history that the position has left.
+      if (copy.resetCount !== resetCount) return await this.#save(committed);
+      const rest = { position: copy.position, earlier: copy.history.slice(0, -1) };
+      write(`,${JSON.stringify(committed.length === 0 ? rest : { ...rest, committed }).slice(1)}`);
     } catch (error) {
       // The application needs the space more.
       file.truncate(0);
@@ -212,32 +222,54 @@ export class Manifest {
     copy.disk.rename(temporary, MANIFEST);
     await copy.disk.syncDirectory(PRIVATE);
   }
-}
 
-/** Yields the JSON of a `Saved` in parts. As one value, it would take more memory than the entries themselves. */
-function* jsonOf(
-  { earlier, ...head }: Pick<Saved, "record" | "position" | "earlier">,
-  entries: readonly Entry[],
-  changing: readonly Entry[],
-): Generator<string> {
-  yield JSON.stringify(head).slice(0, -1);
-  yield* listOf("entries", entries, (entry) => savedEntryOf(entry, entry.stamp));
-  yield* listOf("changing", changing, (entry) => savedEntryOf(entry, ""));
-  yield* listOf("hashes", entries.concat(changing), ({ hashes }) => hashes?.encode() ?? null);
-  yield `,"earlier":${JSON.stringify(earlier)}}`;
-}
-
-function* listOf<Name extends "entries" | "changing" | "hashes">(
-  name: Name,
-  entries: readonly Entry[],
-  itemOf: (entry: Entry) => Saved[Name][number],
-): Generator<string> {
-  yield `,"${name}":[`;
-  for (let at = 0; at < entries.length; at += ENTRIES_PER_WRITE) {
-    const items = JSON.stringify(entries.slice(at, at + ENTRIES_PER_WRITE).map(itemOf)).slice(1, -1);
-    yield at === 0 ? items : `,${items}`;
+  /** @param stamps the entries, with their stamps from one tick ago */
+  async #writeEntries(stamps: ReadonlyMap<Entry, string>, write: (text: string) => void): Promise<void> {
+    const isSettled = (entry: Entry): boolean => entry.stamp !== "" && entry.stamp === stamps.get(entry);
+    const hashesOf = (entries: Entry[]): string =>
+      itemsOf(entries.map(({ hashes }) => hashes?.encode() ?? null));
+    const all = [...stamps.keys()];
+    // An entry's hashes are encoded in the same turn as the rest of it, but they belong to a later list.
+    const slices: { changing: string; hashes: string; changingHashes: string }[] = [];
+    let hashCount = 0;
+    function* settledItems(): Generator<string> {
+      for (let at = 0; at < all.length; at += ENTRIES_PER_WRITE) {
+        const slice = all.slice(at, at + ENTRIES_PER_WRITE).filter(({ paths }) => paths.length > 0);
+        const settled = slice.filter(isSettled);
+        const changing = slice.filter((entry) => !isSettled(entry) && entry.type === "file");
+        slices.push({
+          changing: itemsOf(changing.map((entry) => savedEntryOf(entry, ""))),
+          hashes: hashesOf(settled),
+          changingHashes: hashesOf(changing),
+        });
+        for (const { hashes } of slice) hashCount += hashes?.count ?? 0;
+        yield itemsOf(settled.map((entry) => savedEntryOf(entry, entry.stamp)));
+      }
+    }
+    const writeList = async (name: keyof Saved, parts: Iterable<string>): Promise<void> => {
+      let separator = "";
+      write(`,"${name}":[`);
+      for (const items of parts) {
+        if (items === "") continue;
+        write(separator + items);
+        separator = ",";
+        if (all.length > ENTRIES_PER_WRITE) await sleep(this.#ports.clock, 0);
+      }
+      write("]");
+    };
+    await writeList("entries", settledItems());
+    await writeList("changing", slices.map(({ changing }) => changing));
+    await writeList("hashes", [
+      ...slices.map(({ hashes }) => hashes),
+      ...slices.map((slice) => slice.changingHashes),
+    ]);
+    this.#hashCount = hashCount;
   }
-  yield "]";
+}
+
+/** Returns the JSON of a list without its brackets. */
+function itemsOf(list: readonly unknown[]): string {
+  return JSON.stringify(list).slice(1, -1);
 }
 
 function savedEntryOf({ inode, type, version, truncated, paths }: Entry, stamp: string): SavedEntry {
@@ -257,6 +289,7 @@ function load(disk: LocalDirectory): Saved | undefined {
       changing = [],
       hashes = [],
       earlier = [],
+      committed = [],
     } = JSON.parse(bytes.toString());
     for (const text of hashes) if (text !== null) ChunkHashes.decode(text);
     return {
@@ -266,6 +299,7 @@ function load(disk: LocalDirectory): Saved | undefined {
       changing: [...changing],
       hashes: [...hashes],
       earlier: [...earlier],
+      committed: [...committed],
     };
   } catch (cause) {
     throw new DirectoryError(

@@ -1,4 +1,4 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { withMachines } from "../../../../tests/support/directory_machine.ts";
 import { ChunkHashes, hashOf } from "../chunk_hashes.ts";
 import { ENTRIES_PER_WRITE } from "./manifest.ts";
@@ -35,4 +35,36 @@ Deno.test("a manifest vouches for no stamp that has not lasted one tick of the f
       await a.sleep(10);
     }
     deepStrictEqual(savedPaths(), ["quiet"]);
+  }));
+
+Deno.test("a manifest is written over several turns, and stays true although the files change meanwhile", () =>
+  withMachines(async (a) => {
+    const files = await a.mount();
+    for (let number = 0; number <= 2 * ENTRIES_PER_WRITE; number++) await files.put(`${number}`, "old");
+    await files.guard.sync();
+    const open = a.disk.open.bind(a.disk);
+    const sizes = new Set<number>();
+    let changed: Promise<unknown> | undefined;
+    a.disk.open = (path, access) => {
+      if (path.endsWith("manifest-1.json.new") && access === "create") {
+        changed ??= (async () => {
+          for (let count = 0; count < 4; count++) {
+            await a.sleep(0);
+            sizes.add(a.disk.status(path)?.size ?? 0);
+            await files.rename(`${count}`, `moved-${count}`);
+            await files.put(`${2 * ENTRIES_PER_WRITE - count}`, "new");
+          }
+        })();
+      }
+      return open(path, access);
+    };
+    while (changed === undefined) await a.sleep(100);
+    await changed;
+    await files.guard.sync();
+    await a.sleep(100);
+    ok(sizes.size > 2);
+    const expected = a.disk.describe();
+    await a.crash();
+    await a.mount();
+    deepStrictEqual([a.disk.describe(), a.kept], [expected, {}]);
   }));

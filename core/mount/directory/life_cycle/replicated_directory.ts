@@ -5,15 +5,18 @@ import type { Lease } from "../../lease.ts";
 import { type ChangeGuard, StandbyGuard } from "../change_guard.ts";
 import { ChangeTracker } from "../owner/change_tracker.ts";
 import { CommitGuard } from "../unnamed/commit_guard.ts";
+import { readerTraces } from "../differences/reader_traces.ts";
 import { SET_ASIDE_ADVICE } from "../differences/set_aside.ts";
 import { DirectoryState } from "./directory_state.ts";
-import { DirectoryError } from "../errors.ts";
+import { DirectoryError, listed } from "../errors.ts";
+import { PRIVATE } from "../exclusions.ts";
 import { decideStart, type ImportOptions, type Start } from "./first_copy.ts";
-import { rollBackHotJournals } from "./hot_journals.ts";
+import { HotJournals } from "./hot_journals.ts";
 import { editsError } from "../commands/local_changes.ts";
 import { adoptOptions } from "./option_changes.ts";
 import { leavesDirectory, outsideLinksMessage } from "../path_rules.ts";
 import type { DirectoryPorts } from "../ports.ts";
+import type { Path } from "../stored_format.ts";
 import { StandbyReaders } from "../standby/standby_readers.ts";
 import type { TrackedTree } from "../owner/tracked_tree.ts";
 import { uploadFirstCopy } from "../commands/upload.ts";
@@ -53,6 +56,11 @@ export class ReplicatedDirectory {
     return this.#start === "follow";
   }
 
+  /** Whether the cluster's files may be replacing the local ones, so that an interruption could mix two versions. */
+  get isDownloading(): boolean {
+    return this.#isInUse && this.#tracked === undefined;
+  }
+
   get request(): Pick<MountRequest, "directory" | "position" | "setAside"> {
     const { record, follower, setAside } = this.#state;
     return { directory: record, position: follower.visibleVersion, setAside: setAside.count() };
@@ -62,7 +70,14 @@ export class ReplicatedDirectory {
   async prepare(): Promise<void> {
     await adoptOptions(this.#state);
     const start = await decideStart(this.#state, this.#options);
+    // A mount that must not start leaves a running application's connections usable.
+    const { earlyUsers } = this.#state.ports;
+    await earlyUsers?.idle;
     if (start === "follow") await this.#startFollowing();
+    if (start === "upload" && earlyUsers !== undefined) {
+      this.#state.copy.makeDirectories(PRIVATE);
+      await earlyUsers.retireWals();
+    }
     this.#start = start;
   }
 
@@ -85,8 +100,7 @@ export class ReplicatedDirectory {
     const { copy, follower, manifest, ports } = state;
     const onShipped = (): void => void (this.#isInUse && manifest.saveSoon());
     const remote = await state.fence(lease);
-    await this.readers.close();
-    await this.#pass;
+    await this.#stopFollowing();
     if (this.#start !== "follow") await this.prepare();
     if (this.#start === "wait") throw state.incompleteError();
     if (this.#start === "upload") {
@@ -99,16 +113,22 @@ export class ReplicatedDirectory {
       this.#tracked = await state.track(remote, await follower.catchUp(state.requireFollowable), onShipped);
       await importNamed();
     }
-    const links = [...copy.byPath].filter(([path, { type }]) =>
-      type === "symlink" && leavesDirectory(copy.disk, path)
-    );
-    if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links.map(([path]) => path))}`);
+    const links: Path[] = [];
+    for (const path of await this.#symbolicLinks()) {
+      await state.turns.step();
+      if (leavesDirectory(copy.disk, path)) links.push(path);
+    }
+    if (links.length > 0) ports.report(`Warning: ${outsideLinksMessage(links)}`);
     if (state.setAside.count() > 0) {
       ports.report(`Warning: .walraft/set-aside has files. ${SET_ASIDE_ADVICE}`);
     }
     const tracker = new ChangeTracker(this.#tracked, ports);
-    const guard = new CommitGuard(tracker, this.#tracked, lease, ports);
-    await rollBackHotJournals(state, tracker);
+    const hotJournals = new HotJournals(state, tracker);
+    // An older leader does not report how the last lease ended.
+    const wasStandby = this.#passedMs > -Infinity;
+    await hotJournals.find(manifest.lastStop !== "clean" || (lease.followsExpiry ?? wasStandby));
+    const guard = new CommitGuard(tracker, this.#tracked, hotJournals, lease, ports);
+    await hotJournals.rollBackOwn();
     lease.report = () => {
       const unprotected = guard.unprotected.review();
       return { ...state.report, ...unprotected.length > 0 && { unprotected } };
@@ -121,27 +141,71 @@ export class ReplicatedDirectory {
     return this.#tracked?.flush();
   }
 
-  /** Records how this mount has stopped. Call it after the unmount, and after the lease has ended. */
+  /**
+   * Gives each of a stopping standby's databases one version, because nothing protects a reader of the plain files. It
+   * warns if that fails.
+   */
+  async settleDatabases(): Promise<void> {
+    const { follower, requireFollowable, ports } = this.#state;
+    await this.#stopFollowing();
+    if (!this.isDownloading) return;
+    try {
+      for (let mixed = follower.mixedDatabases; mixed.length > 0; mixed = follower.mixedDatabases) {
+        for (const path of mixed) {
+          await this.#state.turns.step();
+          if (!await follower.updateDatabase(path, requireFollowable)) {
+            await follower.catchUp(requireFollowable);
+          }
+          // The passes for the other databases must leave it alone.
+          if (follower.isOneVersion(path)) follower.held.hold(path);
+        }
+      }
+    } catch {
+      const mixed = follower.mixedDatabases;
+      if (mixed.length === 0) return;
+      ports.report(
+        `Warning: the local copy of ${
+          listed(mixed)
+        } may mix several versions; do not read it until the mount runs again`,
+      );
+    }
+  }
+
+  /** Records how this mount has stopped. Call it after the last request, and after the lease has ended. */
   async close(): Promise<void> {
     const { manifest, follower } = this.#state;
-    await this.readers.close();
-    await this.#pass;
+    await this.#stopFollowing();
     if (!this.#isInUse) return manifest.abandon();
     // An unfinished comparison may have forgotten entries, or have leftovers still to set aside.
-    await manifest.close(this.#tracked?.shipper.isIdle ?? follower.isComplete);
+    if (this.#tracked?.shipper.isIdle ?? follower.isComplete) await this.#state.closeCleanly();
+    else await manifest.close(false);
   }
 
   async #startFollowing(): Promise<void> {
     const state = this.#state;
-    const { manifest } = state;
-    const comparison = await state.compare();
+    const { manifest, ports: { earlyUsers } } = state;
+    let comparison = await state.compare();
     state.requireFollowable(comparison.listing.head);
-    if (manifest.lastStop === "clean" && !this.#isInUse && comparison.edits.length > 0) {
-      throw editsError(state, comparison);
-    }
+    const isClean = manifest.lastStop === "clean" && !this.#isInUse;
+    const traces = isClean ? await readerTraces(state, comparison) : undefined;
+    if (comparison.edits.some((path) => traces?.has(path) === false)) throw editsError(state, comparison);
     await this.#markInUse();
-    await state.replaceLocalChanges(comparison);
+    if (await earlyUsers?.retireWals()) comparison = await state.compare();
+    await state.replaceLocalChanges(comparison, traces);
+    await earlyUsers?.retireReplaced();
     await manifest.settle();
+  }
+
+  async #stopFollowing(): Promise<void> {
+    await this.readers.close();
+    await this.#pass;
+  }
+
+  async #symbolicLinks(): Promise<Path[]> {
+    const { copy, turns } = this.#state;
+    const links: Path[] = [];
+    await turns.each(copy.byPath, ([path, { type }]) => type === "symlink" && links.push(path));
+    return links;
   }
 
   async #markInUse(): Promise<void> {

@@ -128,7 +128,9 @@ export class Batch {
       ? -TIME_NS_MAX
       : modifiedNs;
     for (const path of entry.paths) {
-      const target = type === "symlink" ? bytesOfPath(this.#copy.disk.readLink(path)) : null;
+      const { disk, journalMarks } = this.#copy;
+      const text = type === "symlink" ? disk.readLink(path) : type === "file" && journalMarks.targetOf(path);
+      const target = text ? bytesOfPath(text) : null;
       const attributes = [mode, uid, gid, type === "directory" ? 0 : size, time, target];
       this.statements.push([PUT_FILE, bytesOfPath(path), inode, this.version, truncated, ...attributes]);
       this.#paths.push(path);

@@ -64,6 +64,11 @@ export class ChangeTracker {
     return this.#write(entry, file, at, length, work);
   }
 
+  /** Stores a path's row again. */
+  touch(path: Path): void {
+    this.#shipper.backlog.touch(this.#copy.byPath.get(path)!);
+  }
+
   /** Accepts a write even while batches fail. */
   forceWrite(file: GuardedFile, at: number, length: number, work: () => void): MaybePromise<void> {
     const entry = this.#checkedEntry(file);

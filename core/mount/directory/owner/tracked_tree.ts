@@ -14,10 +14,11 @@ export class TrackedTree {
   /** Files are sent ahead for one operation at a time, so no other can name a half-sent file. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(readonly copy: WorkingCopy, readonly shipper: Shipper) {
-    for (const entry of copy.entries()) {
-      if (entry.identity !== "") this.#byIdentity.set(entry.identity, entry);
-    }
+  /** Call `adopt` next, for each of the working copy's entries. */
+  constructor(readonly copy: WorkingCopy, readonly shipper: Shipper) {}
+
+  adopt(entry: Entry): void {
+    if (entry.identity !== "") this.#byIdentity.set(entry.identity, entry);
   }
 
   /** Returns the entry of a file that has a replicated name or is being sent ahead. */

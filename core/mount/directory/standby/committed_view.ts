@@ -1,114 +1,162 @@
 import { Buffer } from "node:buffer";
-import type { PageNumber } from "../../../base/ids.ts";
+import { digestOf } from "../../../codec/page_digest.ts";
 import {
   addToChangeCounter,
+  changeCounterOf,
   HEADER_BYTES,
   isWalHeader,
   pageSizeOf,
-  revisionOf,
   unwrittenDatabasePage,
 } from "../../../pages/database_header.ts";
 import { bytesAt } from "../../sqlite_format/file_bytes.ts";
-import { journalHeaderOf, savedPages } from "../../sqlite_format/journal_format.ts";
 import type { Path } from "../stored_format.ts";
 import type { Turns } from "../turns.ts";
-import { isInWalMode, journalStateOf, partsOf, startOf } from "../unnamed/sqlite_files.ts";
+import { partsOf, startOf } from "../unnamed/sqlite_files.ts";
 import type { WorkingCopy } from "../working_copy.ts";
+import { journalPagesOf, type SidePages, WalPages } from "./side_pages.ts";
 
-/** The pages that a hot journal would restore, with their offsets in it. */
-interface Rollback {
-  readonly pageSize: number;
-  readonly offsets: ReadonlyMap<PageNumber, number>;
-  /** Whether the database was empty, so that the journal has no page 1. */
-  readonly wasEmpty: boolean;
+/** An altered change counter must not equal one that a later commit has. */
+const COUNTER_STEP = 2 ** 16 + 1;
+
+/** What `update` has found in one version of the files. */
+interface Content {
+  readonly stamps: string;
+  readonly overlay?: SidePages | undefined;
+  readonly unreadable?: "journal" | "wal" | undefined;
+  readonly emptyWal?: { readonly pageSize: number; readonly salt: bigint } | undefined;
+  readonly mayUseWal: boolean;
 }
 
 /**
- * What a standby's readers see of one database. The files may be from the middle of a transaction, and a read-only
- * connection cannot roll that back, so reads return the journal's pages, and the journal looks empty.
+ * The committed pages of one database on a standby. Its files may be from the middle of a transaction, which a read-only
+ * connection cannot roll back, and such a connection can miss changes to a WAL. Reads of the database therefore return
+ * the pages of its hot journal or of its WAL's commits, and SQLite finds nothing in those files.
  */
 export class CommittedView {
   readonly #copy: WorkingCopy;
   readonly #turns: Turns;
-  #stamps: string | undefined;
-  #rollback: Rollback | undefined;
-  /** A connection keeps its cached pages unless these bytes of the header change. */
-  #revision: Uint8Array | undefined;
-  /** An owner with exclusive locking commits without changing them, so this is added to its change counter. */
+  readonly #wal: WalPages;
+  #content: Content = { stamps: "", mayUseWal: true };
+  /** The stored change counter. A connection keeps its cached pages unless the one that it reads has changed. */
+  #counter: number | undefined;
+  /** An owner with exclusive locking commits without changing the counter, so this is added to it. */
   #counterOffset = 0;
-  #walPageSize: number | undefined;
 
   constructor(readonly path: Path, copy: WorkingCopy, turns: Turns) {
     this.#copy = copy;
     this.#turns = turns;
+    this.#wal = new WalPages(path, copy, turns);
   }
 
-  get hidesJournal(): boolean {
-    return this.#rollback !== undefined && this.#isCurrent;
+  /** The pages that replace the file's own, unless the files have changed since the last update. */
+  get overlay(): SidePages | undefined {
+    return this.#content.overlay !== undefined && this.#isCurrent ? this.#content.overlay : undefined;
   }
 
-  /** The page size, if the database was in WAL mode at the last update. */
-  get walPageSize(): number | undefined {
-    return this.#walPageSize;
+  /** The size of the committed database, if the file may have another. */
+  get size(): number | undefined {
+    const { overlay } = this;
+    return overlay && Math.max(overlay.pageCount, 1) * overlay.pageSize;
+  }
+
+  /** The side file whose pages are missing from the view. This and the following are as of the last update. */
+  get unreadable(): Content["unreadable"] {
+    return this.#content.unreadable;
+  }
+
+  /** The WAL to show instead of the real one. A new salt makes SQLite drop its cached pages, and restart a backup. */
+  get emptyWal(): Content["emptyWal"] {
+    return this.#content.emptyWal;
+  }
+
+  /** Whether the database is in WAL mode, or its header is encrypted. */
+  get mayUseWal(): boolean {
+    return this.#content.mayUseWal;
+  }
+
+  get altersCounter(): boolean {
+    return this.#counterOffset > 0;
   }
 
   /** Call while the database is held. Returns whether its files have changed since the last call. */
   async update(): Promise<boolean> {
     if (this.#isCurrent) return false;
-    const { disk } = this.#copy;
     const stamps = this.#currentStamps();
-    this.#rollback = await this.#readJournal();
-    this.#stamps = stamps;
-    const header = startOf(disk, this.path, HEADER_BYTES);
-    this.#restore(0, header);
-    const revision = revisionOf(header);
-    const hasSameRevision = this.#revision !== undefined && Buffer.compare(revision, this.#revision) === 0;
-    if (hasSameRevision && !isInWalMode(disk, this.path)) this.#counterOffset++;
-    this.#revision = revision;
-    this.#walPageSize = isWalHeader(header) ? pageSizeOf(header) : undefined;
+    if (this.#copy.byPath.get(this.path)?.type !== "file") return this.#noteRemoval(stamps);
+    const journal = await journalPagesOf(this.#copy, this.path, this.#turns);
+    const wal = await this.#wal.read();
+    const commits = typeof wal === "object" && wal.pageCount > 0 ? wal : undefined;
+    const overlay = typeof journal === "object" ? journal : commits;
+    const header = startOf(this.#copy.disk, this.path, HEADER_BYTES);
+    if (overlay !== undefined) this.#overlay(overlay, 0, header);
+
+    const walPageSize = typeof wal === "object"
+      ? wal.pageSize
+      : isWalHeader(header)
+      ? pageSizeOf(header)
+      : undefined;
+    // Frames that no commit follows must not restart a backup, so the WAL's own stamp does not count.
+    const salt = saltOf(overlay?.lastCommit ?? this.#currentStamps(-1));
+    const isEncrypted = pageSizeOf(header) === undefined && this.#copy.disk.status(this.path)?.size !== 0;
+    this.#content = {
+      stamps,
+      overlay,
+      unreadable: wal === "unreadable" ? "wal" : journal === "unreadable" ? "journal" : undefined,
+      emptyWal: walPageSize === undefined ? undefined : { pageSize: walPageSize, salt },
+      mayUseWal: walPageSize !== undefined || isEncrypted,
+    };
+    const hasSameCounter = changeCounterOf(header) === this.#counter && !this.mayUseWal;
+    this.#counterOffset = hasSameCounter ? this.#counterOffset + COUNTER_STEP : 0;
+    this.#counter = changeCounterOf(header);
     return true;
   }
 
-  /** Changes the result of a read from the database file. */
+  /** Gives the result of a read from the database file its committed content. */
   amend(at: number, bytes: Uint8Array): void {
-    this.#restore(at, bytes);
+    const { overlay } = this;
+    if (overlay !== undefined) this.#overlay(overlay, at, bytes);
+  }
+
+  /** Makes a connection notice every change. Call it after `amend`, and only for SQLite. */
+  amendCounter(at: number, bytes: Uint8Array): void {
     if (at === 0 && pageSizeOf(bytes) !== undefined) addToChangeCounter(bytes, this.#counterOffset);
   }
 
-  get #isCurrent(): boolean {
-    return this.#stamps === this.#currentStamps();
+  /** Call once no connection is left that could have cached a page. */
+  resetCounter(): void {
+    this.#counterOffset = 0;
   }
 
-  #currentStamps(): string {
-    return partsOf(this.path).map((path) => this.#copy.byPath.get(path))
+  /** A connection keeps the deleted file, which may have changed since its last transaction. */
+  #noteRemoval(stamps: string): true {
+    const { emptyWal, mayUseWal } = this.#content;
+    this.#content = { stamps, mayUseWal, emptyWal: emptyWal && { ...emptyWal, salt: saltOf(stamps) } };
+    if (!mayUseWal) this.#counterOffset += COUNTER_STEP;
+    return true;
+  }
+
+  get #isCurrent(): boolean {
+    return this.#content.stamps === this.#currentStamps();
+  }
+
+  /** @param end -1 omits the WAL */
+  #currentStamps(end?: number): string {
+    return partsOf(this.path).slice(0, end).map((path) => this.#copy.byPath.get(path))
       .map((entry) => `${entry?.version} ${entry?.stamp}`).join();
   }
 
-  async #readJournal(): Promise<Rollback | undefined> {
-    const { disk } = this.#copy;
-    if (journalStateOf(disk, `${this.path}-journal`) !== "hot") return undefined;
-    using journal = disk.open(`${this.path}-journal`, "read");
-    const header = journalHeaderOf(journal);
-    if (header === undefined) return undefined;
-    const offsets = new Map<PageNumber, number>();
-    for (const [page, , at] of savedPages(journal, header)) {
-      await this.#turns.step();
-      offsets.set(page, at);
-    }
-    return { pageSize: header.pageSize, offsets, wasEmpty: header.pageCount === 0 };
-  }
-
-  /** The file keeps its new size, because SQLite takes the page count from the restored header. */
-  #restore(at: number, bytes: Uint8Array): void {
-    if (!this.hidesJournal) return;
-    const { pageSize, offsets, wasEmpty } = this.#rollback!;
-    if (wasEmpty) return bytes.set(unwrittenDatabasePage(pageSize).subarray(at, at + bytes.length));
-    using journal = this.#copy.disk.open(`${this.path}-journal`, "read");
+  #overlay({ side, pageSize, offsets, pageCount }: SidePages, at: number, bytes: Uint8Array): void {
+    if (pageCount === 0) return bytes.set(unwrittenDatabasePage(pageSize).subarray(at, at + bytes.length));
+    using file = this.#copy.disk.open(side, "read");
     for (let start = at - at % pageSize; start < at + bytes.length; start += pageSize) {
       const saved = offsets.get(start / pageSize + 1);
       if (saved === undefined) continue;
       const [first, end] = [Math.max(at, start), Math.min(at + bytes.length, start + pageSize)];
-      bytes.set(bytesAt(journal, saved + first - start, end - first), first - at);
+      bytes.set(bytesAt(file, saved + first - start, end - first), first - at);
     }
   }
+}
+
+function saltOf(version: string): bigint {
+  return Buffer.from(digestOf(Buffer.from(version))).readBigUInt64BE();
 }

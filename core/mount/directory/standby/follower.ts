@@ -1,12 +1,14 @@
 import { assertDefined } from "../../../base/assert.ts";
+import { RecentMap } from "../../../base/collections/recent_map.ts";
 import { ChunkHashes } from "../chunk_hashes.ts";
 import { compare, type Comparison } from "../differences/comparison.ts";
 import { Download } from "./download.ts";
 import { HeldFiles } from "./held_files.ts";
-import { partsOf } from "../unnamed/sqlite_files.ts";
-import { Entry, stampOf } from "../entry.ts";
+import { databaseOf, hasBegun, isDatabase, PAGE_BYTES_MIN, partsOf } from "../unnamed/sqlite_files.ts";
+import { Entry, stampOf, visibleStampOf } from "../entry.ts";
 import { ChangedUnderneath, DirectoryError } from "../errors.ts";
 import { PRIVATE } from "../exclusions.ts";
+import type { LocalStatus } from "../ports.ts";
 import type { SetAside } from "../differences/set_aside.ts";
 import { type FileRow, joinPath, parentOf, type Path, textOfPath, TOP, typeOf } from "../stored_format.ts";
 import { Diverged, type Head, type Listing, RANGES_PER_QUERY, type StoredTree } from "./stored_tree.ts";
@@ -17,6 +19,8 @@ import type { WorkingCopy } from "../working_copy.ts";
 const MOVING = `${PRIVATE}/moving`;
 /** A pass starts again if a file or the database's history changes during it. */
 const ATTEMPTS_MAX = 3;
+/** A connection to a database that was deleted longer ago fails, unless it has read it since. */
+const REMOVED_MAX = 10_000;
 
 /**
  * Makes the working copy equal to the cluster's. It deletes and overwrites only what the cluster has had. A running
@@ -28,6 +32,8 @@ export class Follower {
   readonly held: HeldFiles;
   /** The paths that may have chunks from after their rows, or that a pass is changing. */
   readonly #mixed = new Set<Path>();
+  /** The stamps of the databases that had all of their committed pages when they lost their path. */
+  readonly #removedWhole = new RecentMap<string, true>(REMOVED_MAX);
   /** The databases that were updated alone since the last pass, so their rows can refer to missing files. */
   readonly #ahead = new Set<Path>();
   /** The databases that were updated for a reader since the last regular pass. */
@@ -72,6 +78,21 @@ export class Follower {
   /** Whether a database, its journal and its WAL are as they were at one instant. */
   isOneVersion(database: Path): boolean {
     return this.version !== undefined && !partsOf(database).some((path) => this.#mixed.has(path));
+  }
+
+  /** The databases that a pass has changed, and that are not known to be one version. */
+  get mixedDatabases(): Path[] {
+    const { byPath, disk } = this.#copy;
+    return [...new Set(this.#mixed.values().filter((path) => !path.endsWith("-shm")).map(databaseOf))].filter(
+      (path) =>
+        byPath.get(path)?.type === "file" &&
+        (byPath.has(`${path}-wal`) || byPath.has(`${path}-journal`) || isDatabase(disk, path)),
+    );
+  }
+
+  /** Whether a database that was deleted or moved needed no side file then, and has not changed since. */
+  wasRemovedWhole(status: LocalStatus): boolean {
+    return this.#removedWhole.get(visibleStampOf(status)) === true;
   }
 
   /** Whether a database is newer than the other files. */
@@ -142,6 +163,7 @@ export class Follower {
     if (this.held.select(paths, rows).length < paths.length) return true;
     for (const path of present) this.#requireStorable(path, snapshot);
     this.#requireUntouched(paths);
+    for (const path of paths) this.#noteRemoval(path, rows.get(path));
     for (const path of paths) this.#mixed.add(path);
     if (paths.length > 0) this.#ahead.add(database);
     this.#updated.add(database);
@@ -218,6 +240,12 @@ export class Follower {
   }
 
   async #update(listing: Listing, outdated: Path[]): Promise<void> {
+    // This may pause, so it must precede the choice of the paths that no reader holds.
+    for (const path of outdated) {
+      if (listing.rows.get(path) !== undefined) continue;
+      await this.#turns.step();
+      this.#noteRemoval(path, undefined);
+    }
     const wasDeferred = [...this.held.deferred];
     this.held.deferred.clear();
     // A directory sorts before its content.
@@ -236,6 +264,18 @@ export class Follower {
     // The other files have not changed since the last pass, so that had no later chunks to add.
     this.#mixed.clear();
     if (this.#tree.version > this.version) { for (const path of paths) this.#mixed.add(path); }
+  }
+
+  /** Call before a pass changes any of the files. */
+  #noteRemoval(path: Path, row: FileRow | undefined): void {
+    const { byPath, disk } = this.#copy;
+    const [, ...sides] = partsOf(path);
+    if (row !== undefined || path !== databaseOf(path) || byPath.get(path)?.type !== "file") return;
+    if (!this.isOneVersion(path) || sides.some((side) => byPath.has(side) && hasBegun(disk, side))) return;
+    const status = disk.status(path);
+    if (status !== undefined && status.size % PAGE_BYTES_MIN === 0) {
+      this.#removedWhole.set(visibleStampOf(status), true);
+    }
   }
 
   async #change(listing: Listing, paths: readonly Path[]): Promise<void> {

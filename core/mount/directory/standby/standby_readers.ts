@@ -1,9 +1,11 @@
 import { sleep } from "../../../base/async/sleep.ts";
 import type { CancelSignal } from "../../../base/ports.ts";
 import { messageOf } from "../../../base/thrown.ts";
-import { listed } from "../errors.ts";
+import { DirectoryError, listed } from "../errors.ts";
 import type { DirectoryState } from "../life_cycle/directory_state.ts";
+import type { LocalStatus } from "../ports.ts";
 import { type Path, textOfPath } from "../stored_format.ts";
+import { partsOf } from "../unnamed/sqlite_files.ts";
 import { CommittedView } from "./committed_view.ts";
 
 const RETRY_MS = 200;
@@ -37,11 +39,24 @@ export class StandbyReaders {
     return !this.#state.copy.exclusions.has(path, false);
   }
 
+  /** Whether SQLite might apply a journal or a WAL to this file. */
+  hasSideFile(path: Path): boolean {
+    return partsOf(path).some((part) => part !== path && this.#state.copy.byPath.has(part));
+  }
+
+  /** See `Follower.wasRemovedWhole`. */
+  wasRemovedWhole(status: LocalStatus): boolean {
+    return this.#state.follower.wasRemovedWhole(status);
+  }
+
   newView(database: Path): CommittedView {
     return new CommittedView(database, this.#state.copy, this.#state.turns);
   }
 
-  /** Starts a read transaction, and returns false if the wait was canceled. Call `end` after any other result. */
+  /**
+   * Starts a read transaction, and returns false if the wait was canceled. Call `end` after true. It waits for the
+   * cluster, but throws if the local disk fails or only an operator can help.
+   */
   async begin(database: Path, signal: Pick<CancelSignal, "aborted">): Promise<boolean> {
     const { follower, ports, requireFollowable } = this.#state;
     // Transactions that overlap, or follow each other without a pause, must not keep the files outdated.
@@ -61,6 +76,7 @@ export class StandbyReaders {
         }
       } catch (error) {
         if (follower.isOneVersion(database) && !follower.isAhead(database)) continue;
+        if (error instanceof DirectoryError || error instanceof Error && "errno" in error) throw error;
         if (!hasReported) {
           ports.report(`A reader of ${textOfPath(database)} waits for the cluster: ${messageOf(error)}`);
         }

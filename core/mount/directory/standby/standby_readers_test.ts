@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type DirectoryMachine, withMachines } from "../../../../tests/support/directory_machine.ts";
 import type { GuardedFiles } from "../../../../tests/support/guarded_files.ts";
@@ -229,12 +229,16 @@ Deno.test("a reader sees the pages of a hot journal, and a new change counter fo
       for (const [at, end] of [[0, 5_000], [5_000, bytes.length]] as const) {
         view.amend(at, bytes.subarray(at, end));
       }
+      view.amendCounter(0, bytes);
       return bytes;
     };
     const first = await read(before);
-    deepStrictEqual([first, view.hidesJournal], [before!["app.db"], false]);
+    deepStrictEqual([first, view.overlay !== undefined], [before!["app.db"], false]);
     const second = await read(during);
-    deepStrictEqual([second.subarray(100), view.hidesJournal], [after!["app.db"]!.subarray(100), true]);
+    deepStrictEqual([second.subarray(100), view.overlay !== undefined], [
+      after!["app.db"]!.subarray(100),
+      true,
+    ]);
     strictEqual(before!["app.db"]![27], after!["app.db"]![27]);
     notStrictEqual(second[27], first[27]);
     strictEqual(second[27], second[95]);
@@ -262,4 +266,70 @@ Deno.test("a snapshot overwrites no local edit, and a reader's file is set aside
     }
     await readers.begin("dir/db", RUNNING);
     deepStrictEqual([standby.disk.text("dir/db"), standby.kept], ["2", { "dir/db": "x" }]);
+  }));
+
+Deno.test("a reader fails instead of waiting if the standby's own disk is full", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    await files.put("db", "1").then(() => files.guard.sync());
+    await standby.prepare();
+    await files.put("db", "2").then(() => files.guard.sync());
+    standby.disk.isFull = true;
+    await standby.follow();
+    await rejects(standby.directory.readers.begin("db", RUNNING), /No space left/);
+    standby.disk.isFull = false;
+    ok(await standby.directory.readers.begin("db", RUNNING));
+    strictEqual(standby.disk.text("db"), "2");
+  }));
+
+Deno.test("a standby that stops gives each database one version, or warns", async () => {
+  for (const isReachable of [true, false]) {
+    await withMachines(async (owner, standby) => {
+      const files = await owner.mount();
+      const states = new Set<string>();
+      let count = 0;
+      const change = async () => {
+        for (const path of ["dir/db", "dir/db-wal"]) await files.write(path, 0, Uint8Array.of(++count));
+        states.add(stateOf(owner));
+        await files.guard.sync();
+      };
+      for (const path of ["dir/db", "dir/db-wal"]) await files.put(path, "0");
+      await change();
+      await standby.prepare();
+      await change();
+      standby.beforeQuery = change;
+      await standby.follow();
+      if (!isReachable) standby.beforeQuery = () => Promise.reject(new Error("no leader"));
+      const before = stateOf(standby);
+      await standby.directory.settleDatabases();
+      if (!isReachable) {
+        return match(standby.log, /^Warning: the local copy of dir\/db may mix several versions/);
+      }
+      ok(stateOf(standby) !== before && states.has(stateOf(standby)));
+      strictEqual(standby.log, "");
+    });
+  }
+});
+
+Deno.test("a deleted database stays readable only if it needed no side file", () =>
+  withMachines(async (owner, standby) => {
+    const files = await owner.mount();
+    const sides = {
+      "alone": {},
+      "ended": { "-journal": "\0".repeat(40), "-wal": "" },
+      "wal": { "-wal": "frames" },
+    };
+    for (const [name, contents] of Object.entries(sides)) {
+      await files.put(name, new Uint8Array(512).fill(1));
+      for (const [suffix, content] of Object.entries(contents)) await files.put(name + suffix, content);
+    }
+    await files.guard.sync();
+    await standby.prepare();
+    const before = Object.keys(sides).map((name) => standby.disk.status(name)!);
+    for (const path of owner.disk.paths) if (!path.startsWith(".")) await files.remove(path);
+    await files.guard.sync();
+    await standby.follow();
+    const { readers } = standby.directory;
+    deepStrictEqual(before.map((status) => readers.wasRemovedWhole(status)), [true, true, false]);
+    ok(!readers.wasRemovedWhole({ ...before[0]!, modifiedNs: 1n }));
   }));

@@ -123,6 +123,12 @@ export class StoredTree {
     return this.#list(`SELECT hex(path) AS name, ${FILE_COLUMNS} FROM files`, this.#reader.position.version);
   }
 
+  listPaths(paths: readonly Path[]): Promise<Listing> {
+    const sql =
+      `SELECT value AS name, ${FILE_COLUMNS} FROM json_each(?4) LEFT JOIN files ON files.path = unhex(value)`;
+    return this.#list(sql, this.version, hexList(paths));
+  }
+
   /**
    * Returns undefined if the database no longer lists all of those changes.
    * @param others the paths to list even if they have not changed

@@ -4,6 +4,7 @@ import type { MappedMemory } from "../../mapped_memory.ts";
 import { JOURNAL_MAGIC } from "../../sqlite_format/journal_format.ts";
 import type { ChangeGuard, GuardedFile, SqliteLocks, SyncCall, WriteCall } from "../change_guard.ts";
 import type { Entry } from "../entry.ts";
+import type { HotJournals } from "../life_cycle/hot_journals.ts";
 import type { ChangeTracker } from "../owner/change_tracker.ts";
 import type { TrackedTree } from "../owner/tracked_tree.ts";
 import type { DirectoryPorts } from "../ports.ts";
@@ -32,10 +33,18 @@ export class CommitGuard implements ChangeGuard {
   readonly #tree: TrackedTree;
   readonly #copy: WorkingCopy;
   readonly #connections: SqliteConnections;
+  readonly #hotJournals: HotJournals;
   readonly #wals: WalGuard;
   readonly #superJournals: SuperJournals;
 
-  constructor(tracker: ChangeTracker, tree: TrackedTree, lease: Lease, ports: DirectoryPorts) {
+  constructor(
+    tracker: ChangeTracker,
+    tree: TrackedTree,
+    hotJournals: HotJournals,
+    lease: Lease,
+    ports: DirectoryPorts,
+  ) {
+    this.#hotJournals = hotJournals;
     this.#tracker = tracker;
     this.#tree = tree;
     this.#copy = tree.copy;
@@ -49,7 +58,7 @@ export class CommitGuard implements ChangeGuard {
       flushOrUndo: (...given) => this.#flushOrUndo(...given),
     });
     this.#superJournals = new SuperJournals(tracker, tree, this.#connections, lease);
-    this.#superJournals.resume();
+    this.#superJournals.resume(hotJournals.leftOver, hotJournals.superJournals);
   }
 
   access(file: GuardedFile): void {
@@ -74,11 +83,16 @@ export class CommitGuard implements ChangeGuard {
       return this.#wals.write(file, entry, call, work);
     }
     if (path.endsWith("-journal")) {
+      this.#copy.journalMarks.set(path, this.#connections.isWriting(path) ? "sqlite" : "stored");
       return at < JOURNAL_MAGIC.length && this.#endsTransaction(path)
         ? this.#overwriteJournal(file, entry, at + length, forceWrite)
         : this.#superJournals.writeJournal(entry, call, write);
     }
     this.#connections.noteChange(file);
+    // Another program is overwriting the database, so its journal no longer belongs to it.
+    if (!this.#connections.isLocked(file) && this.#copy.journalMarks.set(`${path}-journal`, "stored")) {
+      this.#tracker.touch(`${path}-journal`);
+    }
     this.#superJournals.noteDatabaseChange(path, file.handle);
     this.unprotected.noteWrite(entry, call, this.#connections.isLocked(file));
     return this.#mayRecover(file, path, at + length) ? forceWrite() : write();
@@ -149,6 +163,17 @@ export class CommitGuard implements ChangeGuard {
 
   replicates(file: GuardedFile): boolean {
     return this.#tree.entryOf(file.identity) !== undefined;
+  }
+
+  isLiveJournal(file: GuardedFile): boolean {
+    const path = this.#tree.entryOf(file.identity)?.paths[0];
+    return path !== undefined && this.#copy.journalMarks.markOf(path) === "sqlite" &&
+      journalStateOf(this.#copy.disk, path) === "hot";
+  }
+
+  beforeLock(database: GuardedFile): Promise<void> | undefined {
+    const path = this.#tree.entryOf(database.identity)?.paths[0];
+    return path === undefined ? undefined : this.#hotJournals.beforeLock(path);
   }
 
   noteLocks(file: GuardedFile, locks: SqliteLocks): void {

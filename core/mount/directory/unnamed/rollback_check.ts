@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { journalHeaderOf, savedPages } from "../../sqlite_format/journal_format.ts";
+import { readableJournalOf, savedPages } from "../../sqlite_format/journal_format.ts";
 import type { LocalDirectory } from "../ports.ts";
 import { type Path, typeOf } from "../stored_format.ts";
 import { databaseOf } from "./sqlite_files.ts";
@@ -13,7 +13,7 @@ export function isRolledBack(disk: LocalDirectory, journalPath: Path): boolean {
   if (path === journalPath || typeOf(disk.status(path)) !== "file") return false;
   using database = disk.open(path, "read");
   using journal = disk.open(journalPath, "read");
-  const header = journalHeaderOf(journal);
+  const header = readableJournalOf(journal);
   if (header === undefined) return false;
   const { pageCount, pageSize } = header;
   if (database.status().size !== pageCount * pageSize) return false;

@@ -4,6 +4,9 @@ import { databaseOf, isWal, journalStateOf } from "./sqlite_files.ts";
 import { parentOf, type Path } from "../stored_format.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
+/** `hasChanged` lasts from a write until the end of a journal is recognized. */
+type LockedFile = SqliteLocks & { hasChanged: boolean };
+
 /** A thread is remembered only between two of its system calls. Forgetting one makes its `fsync` wait. */
 const THREADS_MAX = 64;
 
@@ -13,8 +16,8 @@ const THREADS_MAX = 64;
  */
 export class SqliteConnections {
   readonly #copy: WorkingCopy;
-  /** The locked files by identity. `hasChanged` lasts from a write until the end of a journal is recognized. */
-  readonly #locked = new Map<string, { writerPid: number | undefined; hasChanged: boolean }>();
+  /** The locked files by identity. */
+  readonly #locked = new Map<string, LockedFile>();
   /** For each database, the thread whose next call may sync its directory. */
   readonly #syncingThreads = new RecentMap<Path, number>(THREADS_MAX);
   readonly #syncingDatabases = new RecentMap<number, Path>(THREADS_MAX);
@@ -23,9 +26,9 @@ export class SqliteConnections {
     this.#copy = copy;
   }
 
-  noteLocks(file: GuardedFile, { isLocked, writerPid }: SqliteLocks): void {
-    const hasChanged = writerPid !== undefined && this.#locked.get(file.identity)?.hasChanged === true;
-    if (isLocked) this.#locked.set(file.identity, { writerPid, hasChanged });
+  noteLocks(file: GuardedFile, locks: SqliteLocks): void {
+    const hasChanged = locks.writerPid !== undefined && this.#locked.get(file.identity)?.hasChanged === true;
+    if (locks.isLocked) this.#locked.set(file.identity, { ...locks, hasChanged });
     else this.#locked.delete(file.identity);
     this.noteUse(file);
   }
@@ -37,6 +40,12 @@ export class SqliteConnections {
   /** Whether SQLite has locked the database at this path, or the one that this side file belongs to. */
   uses(path: Path): boolean {
     return this.#locksOf(path) !== undefined;
+  }
+
+  /** Whether SQLite has a write transaction in the database that this journal belongs to. */
+  isWriting(journal: Path): boolean {
+    const locks = this.#locked.get(this.#copy.byPath.get(databaseOf(journal))?.identity ?? "");
+    return locks?.isReserved === true || locks?.writerPid !== undefined;
   }
 
   /** Whether the transaction that is committing one database may include another. */
@@ -101,7 +110,7 @@ export class SqliteConnections {
       journalStateOf(disk, `${database}-journal`) === "hot" || isWal(disk, `${database}-wal`);
   }
 
-  #locksOf(path: Path): { writerPid: number | undefined; hasChanged: boolean } | undefined {
+  #locksOf(path: Path): LockedFile | undefined {
     if (this.#locked.size === 0) return undefined;
     return this.#locked.get(this.#copy.disk.status(databaseOf(path))?.identity ?? "");
   }

@@ -7,6 +7,9 @@ import { SIDE_SUFFIX } from "../exclusions.ts";
 import type { LocalDirectory } from "../ports.ts";
 import { type Path, typeOf } from "../stored_format.ts";
 
+/** The size of every database is a multiple of this. */
+export const PAGE_BYTES_MIN = 512;
+
 /** Returns the path of the database that a side file belongs to, or the path itself. */
 export function databaseOf(path: Path): Path {
   return path.replace(SIDE_SUFFIX, "");

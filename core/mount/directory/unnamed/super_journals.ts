@@ -9,7 +9,7 @@ import type { TrackedTree } from "../owner/tracked_tree.ts";
 import { type Path, textOfPath, typeOf } from "../stored_format.ts";
 import { isRolledBack } from "./rollback_check.ts";
 import type { SqliteConnections } from "./sqlite_connections.ts";
-import { databaseOf, hasBegun, isSuperJournal } from "./sqlite_files.ts";
+import { databaseOf, hasBegun } from "./sqlite_files.ts";
 
 /** A journal that names a super-journal. */
 interface Member {
@@ -46,12 +46,12 @@ export class SuperJournals {
     this.#lease = lease;
   }
 
-  /** Call on a successor, whose journals may still show their names. */
-  resume(): void {
+  /** Call on a successor with the former owner's hot journals, which may still show their names. */
+  resume(journals: readonly Path[], superJournals: readonly Path[]): void {
     const { byPath, disk } = this.#tree.copy;
-    const present = new Map(byPath.keys().filter(isSuperJournal).map((path) => [nameOf(path), path]));
-    for (const [path, entry] of byPath) {
-      const member = path.endsWith("-journal") ? this.#memberAt(entry, undefined) : undefined;
+    const present = new Map(superJournals.map((path) => [nameOf(path), path]));
+    for (const entry of journals.map((path) => byPath.get(path)!)) {
+      const member = this.#memberAt(entry, undefined);
       if (member === undefined) continue;
       const found = present.get(nameOf(member.superJournal));
       // The transaction has not committed, but SQLite would look for its super-journal at the former path.
@@ -102,7 +102,10 @@ export class SuperJournals {
   sync(file: GuardedFile): Promise<void> | undefined {
     const path = this.#tree.entryOf(file.identity)?.paths[0];
     const journal = path === undefined ? undefined : this.#tree.copy.byPath.get(`${path}-journal`);
-    const member = journal && (this.#members.get(journal) ?? this.#adopt(journal, undefined, file.handle));
+    if (journal === undefined || !this.#members.has(journal) && !this.#connections.uses(path!)) {
+      return undefined;
+    }
+    const member = this.#members.get(journal) ?? this.#adopt(journal, undefined, file.handle);
     if (member === undefined || isRolledBack(this.#tree.copy.disk, `${path}-journal`)) return undefined;
     member.isSynced ||= member.writer === file.handle;
     const group = this.#groupOf(member);

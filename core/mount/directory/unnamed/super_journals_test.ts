@@ -142,7 +142,13 @@ Deno.test("a successor rolls back what an earlier release left at another path, 
     await a.unmounted.put(SUPER, "names");
     for (const name of ["a", "b"]) await put(name, "/elsewhere/gone-mj0123459AB");
     await a.upload();
+    await b.mount();
+    // These files were only stored.
+    deepStrictEqual(b.disk.describe(), a.disk.describe());
+    await b.crash();
+    b.hideJournalMarks();
     const files = await b.mount();
+    await files.guard.beforeLock(files.file("moved"));
     deepStrictEqual([b.disk.bytes("moved"), shown(b)], [ORIGINAL, [true, true]]);
     await files.write("a", 0, ORIGINAL);
     deepStrictEqual(shown(b), [false, false]);

@@ -14,7 +14,11 @@ import {
   WAL_HEADER_BYTES,
   WalLayout,
 } from "../../sqlite_format/wal_format.ts";
-import { INDEX_HEADERS_BYTES, indexHeaderOf } from "../../sqlite_format/wal_index_format.ts";
+import {
+  INDEX_HEADER_BYTES,
+  INDEX_HEADERS_BYTES,
+  indexHeaderOf,
+} from "../../sqlite_format/wal_index_format.ts";
 import type { GuardedFile, WriteCall } from "../change_guard.ts";
 import type { Entry } from "../entry.ts";
 import type { ChangeTracker } from "../owner/change_tracker.ts";
@@ -32,6 +36,8 @@ interface Wal {
   unawaitedAt: number;
   /** The first frame whose checksum the mount must supply, once SQLite has omitted one in this generation. */
   unsealed: number | undefined;
+  /** The number of frames up to the commit that the present writer has made, if a recovery would keep them. */
+  committed?: number | undefined;
 }
 
 export interface WalGuardDeps {
@@ -76,6 +82,7 @@ export class WalGuard {
 
     const commits = wal.commits = known ?? startCommits(opened, at);
     if (commits === undefined) return paced;
+    if (at < WAL_HEADER_BYTES) wal.committed = undefined;
     if (change === "content") commits.rewind(commitsBefore(opened, commits.layout, at));
     const countBefore = commits.count;
     const sealed = change === "checksums" && hasSalt(opened, commits) ? countBefore - 1 : undefined;
@@ -86,7 +93,10 @@ export class WalGuard {
     if (last !== undefined) {
       wal.unsealed ??= commits.firstOmission(opened);
       if (wal.unsealed !== undefined) this.#seal(file, entry, commits);
-      return this.#commit(file, entry, commits.layout.startOf(last));
+      const isRecoverable = wal.unsealed !== undefined || !commits.hasInvalidCommit;
+      return this.#commit(file, entry, commits.layout.startOf(last)).then(() => {
+        wal.committed = isRecoverable ? last + 1 : undefined;
+      });
     }
     if (wasAwaited && commits.count > countBefore) wal.unawaitedAt = Infinity;
     return paced;
@@ -95,6 +105,7 @@ export class WalGuard {
   /** Call before any other change to a WAL. */
   noteChange(entry: Entry, size: number | undefined): void {
     const wal = this.#stateOf(entry);
+    if (size !== undefined && size < WAL_HEADER_BYTES) wal.committed = undefined;
     if (size === undefined || wal.commits === undefined) return;
     if (size < wal.commits.layout.startOf(wal.commits.count)) wal.commits = undefined;
     else wal.commits.noteTruncation(size);
@@ -110,17 +121,23 @@ export class WalGuard {
   /** Call before the write lock in a WAL index is released. */
   checkIndex(index: Path, mapped: MappedMemory): MaybePromise<void> {
     const entry = this.#deps.tree.copy.byPath.get(`${databaseOf(index)}-wal`);
-    if (entry === undefined || this.#stateOf(entry).unawaitedAt === Infinity) return;
+    if (entry === undefined) return;
+    const { unawaitedAt, committed } = this.#stateOf(entry);
+    if (unawaitedAt === Infinity && committed === undefined) return;
     return this.#checkIndex(index, entry, mapped);
   }
 
   async #checkIndex(index: Path, entry: Entry, mapped: MappedMemory): Promise<void> {
     const { tree, lease, report } = this.#deps;
+    const wal = this.#stateOf(entry);
+    const { committed = 0 } = wal;
+    wal.committed = undefined;
     using stored = tree.copy.disk.open(index, "read");
     const start = await readMapped(mapped, stored, 0, INDEX_HEADERS_BYTES);
     const header = start && indexHeaderOf(start);
+    if (header !== undefined && header.frameCount < committed) return await this.#invalidate(index, mapped);
     if (header === undefined || header.frameCount === 0) return;
-    const wal = this.#stateOf(entry);
+    if (!entry.hasUnsentChanges) wal.unawaitedAt = Infinity;
     if (wal.unawaitedAt >= new WalLayout(header.pageSize).startOf(header.frameCount)) return;
     const name = textOfPath(databaseOf(index));
     const fix =
@@ -143,6 +160,19 @@ export class WalGuard {
       `Warning: SQLite made a commit to ${name} that the mount recognized only from the WAL index. The cluster has ` +
         `it, but the mount must stop if the cluster rejects such a commit. ${fix}`,
     );
+  }
+
+  /**
+   * The writer has died or failed after its commit point. The next one would overwrite a commit that the standbys may
+   * have shown, so it must rebuild the index from the WAL.
+   */
+  #invalidate(index: Path, mapped: MappedMemory): MaybePromise<void> {
+    const { tracker, tree } = this.#deps;
+    const invalid = new Uint8Array(INDEX_HEADER_BYTES);
+    using opened = tree.copy.disk.open(index, "write");
+    const file = { identity: opened.status().identity, path: () => index, status: () => opened.status() };
+    void tracker.forceWrite(file, 0, invalid.length, () => opened.writeAt(invalid, 0));
+    return mapped.store(invalid);
   }
 
   /** A successor's recovery would stop at a frame without a checksum, and at the later ones that continue from it. */

@@ -37,6 +37,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/cluster\/(export_load|jobs_command|tables)_test\.ts$/, CI_SHARING],
   [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],
   [/^tests\/(clients\/apps|build\/recipes)\/.*_test\.ts$/, { tier: "extended", runs: "alone" }],
+  [/^tests\/mount\/readers_test\.ts$/, { tier: "extended", runs: "alone" }],
   [
     /^tests\/(archive|build|clients|cluster|embedded|grpsqlite|isolation|libsql|mount|mysql\/differential)\/.*_test\.ts$/,
     CI,

@@ -14,7 +14,7 @@ import type { EncodedFields } from "../../sql/values.ts";
 import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import { type ExecutorSlot, type ExecutorSlots, SLOW_CPU_MS_COLD } from "./slots.ts";
 import { type Fits, ReadQueue } from "./read_queue.ts";
-import { HeldExecutors } from "../scheduling/held_executors.ts";
+import { HeldExecutors, isFreeSoon } from "../scheduling/held_executors.ts";
 import { CopyHolders } from "../scheduling/copy_holders.ts";
 import type { StatementStatistics } from "../monitoring/statement_statistics.ts";
 
@@ -333,8 +333,9 @@ export class ReaderPool {
    * queries costs little more than a message with one.
    */
   #dispatchShort(pass: Pass, nowMs: Milliseconds): void {
-    // Queries yield if an earlier one has overrun. They may be slow too, and a transaction cannot move away.
-    const free = this.#slots.forShort().filter((slot) => pass !== "yielding" || !slot.isInTransaction);
+    // Any query may turn out to be slow, above all after one that has overrun, and a transaction cannot move away.
+    const avoidsTransactions = pass === "yielding" || (pass === "first" && this.#slots.all.some(isFreeSoon));
+    const free = this.#slots.forShort().filter((slot) => !avoidsTransactions || !slot.isInTransaction);
     if (free.length === 0) return;
     const fits = this.#inPass(pass, nowMs);
     if (free.some(({ isFull }) => isFull)) return this.#dispatchHome(free, fits, nowMs);

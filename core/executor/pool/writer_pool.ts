@@ -263,7 +263,11 @@ export class WriterPool {
       if (free.includes(home) || groups.includes(home)) return home;
       if (home.isBusy && !home.isSlow && clock.nowMs() - home.beganMs < MOVE_MS) return undefined;
     }
-    return groups[0] ?? free.toSorted((a, b) => a.writers.size - b.writers.size)[0];
+    // The work may turn out to be slow, and would then delay the executor's transactions.
+    return groups[0] ??
+      free.toSorted((a, b) =>
+        a.transactions.size - b.transactions.size || a.writers.size - b.writers.size
+      )[0];
   }
 
   #freeFor(claim: Claim, queuedMs = Infinity): readonly ExecutorSlot[] {

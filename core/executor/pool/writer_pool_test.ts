@@ -1,4 +1,4 @@
-import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { PoolFixture } from "../../../tests/support/pool_fixture.ts";
 import { NodeError } from "../../base/errors.ts";
 import { AS_ROWS } from "../../base/settings.ts";
@@ -125,6 +125,18 @@ Deno.test("SqlPool keeps potentially slow work off an executor with an open tran
   strictEqual(kept.messages.at(-1)?.kind, "transaction");
   bench.pool.stop();
   for (const query of queries) await rejects(query, { code: "stopping" });
+});
+
+Deno.test("SqlPool opens a writer session apart from open transactions, even next to more sessions", async () => {
+  const bench = await PoolFixture.withAll();
+  for (const id of [11, 12, 13, 14, 15]) {
+    bench.write(id);
+    bench.writerOf(id)!.finishWrite();
+  }
+  bench.step(13, { kind: "begin" });
+  bench.writerOf(13)!.finishStep();
+  bench.write(16, "CALL new.procedure()");
+  ok(bench.writerOf(16) !== bench.writerOf(13));
 });
 
 Deno.test("SqlPool pins only a session in an idle executor, and treats it as an open transaction", async () => {

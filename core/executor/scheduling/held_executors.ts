@@ -51,6 +51,11 @@ export class HeldExecutors {
   }
 }
 
+/** Whether an executor without transactions can take short queries now, or after its current ones. */
+export function isFreeSoon(slot: ExecutorSlot): boolean {
+  return slot.isReady && !slot.isSlow && !slot.isInTransaction && !isHeld(slot);
+}
+
 function isHeld({ isBusy, isSlow, lane, checkCount }: ExecutorSlot): boolean {
   return isBusy && (lane !== "short" || isSlow || checkCount >= OVERRUN_CHECKS);
 }

@@ -68,6 +68,11 @@ export function sessionShare(processCount: number, cacheBytes: number, usedBytes
   return Math.max(steps * SHARE.stepBytes, SHARE.baseBytes + SHARE.cacheCountMin * cacheBytes);
 }
 
+/** Returns the session memory of an executor that only stands in for those with open transactions. */
+export function extraSessionShare(cacheBytes: number): number {
+  return SHARE.stepBytes + 2 * Math.max(cacheBytes, SHARE.stepBytes);
+}
+
 function clamp(value: number, min: number, max: number): number {
   return Math.max(min, Math.min(Math.floor(value), max));
 }

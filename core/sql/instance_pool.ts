@@ -25,7 +25,7 @@ export interface PooledInstance {
  * to themselves, and pay nothing for sharing.
  */
 export class InstancePool {
-  readonly #instanceCountMax: number;
+  #instanceCountMax: number;
   readonly #instances: { readonly instance: PooledInstance; readonly heapBytesMax: number }[] = [];
   #turn = 0;
   /** The number of times that a session had to leave its instance. */
@@ -38,6 +38,12 @@ export class InstancePool {
 
   get instanceCount(): number {
     return this.#instances.length;
+  }
+
+  /** Changes the limit, which may swap sessions out. No statement may be running. */
+  limit(instanceCountMax: number): void {
+    this.#instanceCountMax = instanceCountMax;
+    for (const { instance } of this.#instances.splice(instanceCountMax)) instance.vacate();
   }
 
   /** Returns a vacant instance with this heap limit. Only one SQLite build may call this method. */

@@ -220,6 +220,21 @@ Deno.test("sessions that fit in the pool never swap, and busy sessions displace 
   assert.deepEqual([swapsOf(busy), pool.built.size], [0, 4]);
 });
 
+Deno.test("a pool with a lowered limit gives up instances, even one with an open transaction", async () => {
+  const pool = new InstancePool(3);
+  const databases = [await withTable({ pool }), await withTable({ pool }), await withTable({ pool })];
+  for (const database of databases) {
+    database.writer.beginTransaction();
+    inTransaction(database, "INSERT INTO t VALUES (1)");
+  }
+  pool.limit(1);
+  for (const database of databases) {
+    inTransaction(database, "INSERT INTO t VALUES (2)");
+    assert.equal(database.writer.commitTransaction(99, {}).pages.length, 1);
+  }
+  assert.equal(pool.instanceCount, 1);
+});
+
 Deno.test("a closed session frees its image and its WAL, and cannot be used", async () => {
   const pool = new WatchedPool(1);
   const database = await withTable({ pool });

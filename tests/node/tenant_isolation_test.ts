@@ -4,10 +4,11 @@ import { sleep } from "../../core/base/async/sleep.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
 import type { Client } from "../../net/client/client.ts";
 import type { Database } from "../../net/client/database.ts";
+import type { ExplicitTransaction } from "../../net/client/mod.ts";
 import { ClientCluster } from "../support/client_cluster.ts";
 import { deployment } from "../support/module_text.ts";
 import { NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
-import { timedExecutors } from "../support/timed_executors.ts";
+import { type OnPost, timedExecutors } from "../support/timed_executors.ts";
 
 /** A slow statement outlasts every test, so a request that waits for one never finishes. */
 const SLOW = "100000 ms";
@@ -29,7 +30,7 @@ class Tenants {
   }
 
   /** Returns a node that has just restarted, so that it has run no tenant's SQL. */
-  static async start(names: readonly string[], tuning: NodeTuning = {}): Promise<Tenants> {
+  static async start(names: readonly string[], tuning: NodeTuning = {}, onPost?: OnPost): Promise<Tenants> {
     // Every statement needs an executor.
     const cluster = new NodeCluster(1, { ...tuning, inline: { load: () => new Promise(() => {}) } });
     await cluster.add(1);
@@ -39,7 +40,7 @@ class Tenants {
     }
     const module = deployment("m", PROCEDURES, ["look"]);
     await cluster.finish(before.db(names[0]!).execute("CALL modules.deploy(?)", [module]));
-    cluster.wrapExecutors = timedExecutors;
+    cluster.wrapExecutors = (start, clock) => timedExecutors(start, clock, onPost);
     await cluster.restart(1);
     await cluster.until(() => cluster.node(1).isReady());
     return new Tenants(cluster);
@@ -200,6 +201,27 @@ for (const title of ["new slow queries", "known slow queries", "slow queries tha
   });
 }
 
+for (const [title, load] of Object.entries(LOADS).filter(([title]) => /slow(?!.*tenants)/.test(title))) {
+  Deno.test(`a tenant's open transaction commits after ${title} have begun`, async () => {
+    const tenants = await Tenants.start([...MANY, "quiet"]);
+    // Every executor but one gets a writer, so that the transaction's executor has no more than the others.
+    await tenants.teach(() =>
+      Promise.all(MANY.slice(1).map((name) => tenants.db(name).execute(INSERT, ["30 ms"])))
+    );
+    await tenants.teach(() =>
+      tenants.db("busy").query(SELECT, [title.includes("known") ? "200 ms" : "0.1 ms"])
+    );
+    const transaction = await tenants.cluster.finish(tenants.db("quiet").begin({ mode: "immediate" }));
+    await tenants.cluster.finish(transaction.execute("DELETE FROM t"));
+    const loading = load(tenants);
+    await tenants.cluster.advance(500);
+    const late = await tenants.late({ commit: () => transaction.commit() });
+    await loading;
+    tenants.stop();
+    deepStrictEqual(late, []);
+  });
+}
+
 Deno.test("a tenant's slow queries block neither its own fast queries nor its writes and transactions", async () => {
   const tenants = await Tenants.start(["busy", "quiet"]);
   const { read, scan, write, transaction, backup } = everyRequest(tenants.db("busy"));
@@ -252,4 +274,30 @@ Deno.test("a tenant gets about as many scans next to a long or literal-filled qu
     counts.push(count);
   }
   ok(counts[0]! >= 40 && counts.every((count) => count >= 0.75 * counts[0]!), `${counts}`);
+});
+
+Deno.test("a slow statement in one of many open transactions delays at most one other", async () => {
+  const names = Array.from({ length: 12 }, (_, i) => `tenant${i}`);
+  const sessionLimits = new Map<string, number>();
+  const tenants = await Tenants.start(names, {}, (executor, message) => {
+    if (message.kind === "session_limit") sessionLimits.set(executor, message.bytesMax);
+  });
+  const transactions: ExplicitTransaction[] = [];
+  for (const name of names) {
+    transactions.push(await tenants.cluster.finish(tenants.db(name).begin({ mode: "immediate" })));
+    // Keep the transactions from idling out while executors start.
+    for (const each of transactions) await tenants.cluster.finish(each.execute(INSERT, [1]));
+    await tenants.cluster.advance(350);
+  }
+  const [slow, ...others] = transactions;
+  slow!.execute(INSERT, [SLOW], PATIENT).catch(() => {});
+  await tenants.cluster.advance(50);
+  let committedCount = 0;
+  for (const each of others) each.commit().then(() => committedCount++, () => {});
+  await tenants.cluster.advance(WAIT_MS_MAX);
+  const limits = [...sessionLimits.values()].map((bytes) => bytes / 2 ** 20);
+  tenants.stop();
+  ok(committedCount >= others.length - 1, `${committedCount} committed`);
+  // The executors that these transactions added keep few sessions.
+  ok(limits.length > 10 && limits.filter((mib) => mib > 24).length <= 4, `${limits}`);
 });

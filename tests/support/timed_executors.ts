@@ -31,7 +31,12 @@ class TimedExecutor implements Executor {
   #jobToStop = 0;
   #isAlive = true;
 
-  constructor(start: StartExecutor, readonly clock: Clock, readonly options: Parameters<StartExecutor>[0]) {
+  constructor(
+    start: StartExecutor,
+    readonly clock: Clock,
+    readonly options: Parameters<StartExecutor>[0],
+    readonly onPost: OnPost | undefined,
+  ) {
     this.#work = sleep(clock, START_MS);
     this.#inner = start({ ...options, onMessage: (message) => this.#onMessage(message) });
   }
@@ -49,6 +54,7 @@ class TimedExecutor implements Executor {
   }
 
   post(message: MessageToExecutor): void {
+    this.onPost?.(this.options.name, message);
     this.#work = this.#work.then(async () => {
       if (message.kind === "read") return await this.#read(message);
       if ("jobId" in message) await this.#spend(message.jobId, costOf(statementsOf(message)));
@@ -99,6 +105,8 @@ class TimedExecutor implements Executor {
   }
 }
 
-export function timedExecutors(start: StartExecutor, clock: Clock): StartExecutor {
-  return (options) => new TimedExecutor(start, clock, options);
+export type OnPost = (executor: string, message: MessageToExecutor) => void;
+
+export function timedExecutors(start: StartExecutor, clock: Clock, onPost?: OnPost): StartExecutor {
+  return (options) => new TimedExecutor(start, clock, options, onPost);
 }

@@ -33,7 +33,7 @@ import { ReaderPool } from "./reader_pool.ts";
 import type { ActiveStatement } from "../monitoring/active_statement.ts";
 import { LocalExecutor } from "../inline/local_executor.ts";
 import type { EncodedFields } from "../../sql/values.ts";
-import { openBytesPerProcess, sessionShare } from "../executor_memory.ts";
+import { extraSessionShare, openBytesPerProcess, sessionShare } from "../executor_memory.ts";
 import { SESSION_BYTES_DEFAULT } from "../process/open_sessions.ts";
 import { ExecutorShares } from "../scheduling/executor_shares.ts";
 import type { ExecutorSlot, ExecutorSlots } from "./slots.ts";
@@ -356,11 +356,14 @@ export class SqlPool {
 
   /** Under a memory budget, each process has a fixed share instead. */
   #divideSessionMemory(): void {
-    const { memory, inlineWork } = this.#options;
+    const { memory, inlineWork, executorCount } = this.#options;
     if (memory !== undefined || inlineWork === undefined) return;
-    const { all } = this.#executors;
-    const bytes = sessionShare(all.length, inlineWork.cacheKib * 1024, this.#local?.sessionBytes);
-    for (const slot of all) slot.limitSessions(bytes);
+    const { all, hasSeveralDatabases } = this.#executors;
+    const cacheBytes = inlineWork.cacheKib * 1024;
+    const bytes = sessionShare(all.length, cacheBytes, this.#local?.sessionBytes);
+    // Many tenants' transactions start many executors, and each would fill its share with the same databases.
+    const extra = all.filter(({ isSlow }) => !isSlow && hasSeveralDatabases).slice(executorCount);
+    for (const slot of all) slot.limitSessions(extra.includes(slot) ? extraSessionShare(cacheBytes) : bytes);
   }
 
   #dispatch(): void {

@@ -36,6 +36,10 @@ const INSTANCES_MAX = 64;
 /** Even the smallest WAL holds a few commits between its checkpoints. */
 const WAL_BYTES_MIN = 24 * 1024;
 
+function instanceCountOf(bytesMax: number): number {
+  return Math.max(1, Math.min(Math.floor(bytesMax / 8 / INSTANCE_BYTES), INSTANCES_MAX));
+}
+
 /**
  * Keeps the sessions of one thread within a memory limit by closing the least recently used ones. The most
  * recent session and those with open transactions count for at most half of the limit. Anything beyond that
@@ -43,7 +47,6 @@ const WAL_BYTES_MIN = 24 * 1024;
  */
 export class OpenSessions {
   readonly #pool: InstancePool;
-  readonly #instanceBytes: number;
   readonly #schemas: ParsedSchemas | undefined;
   readonly #transient = new Set<OpenSession>();
   /** The keys of the latest transient sessions, oldest first. There are as many as sessions could fit. */
@@ -66,10 +69,8 @@ export class OpenSessions {
    */
   constructor(bytesMax: number, scriptBytes: () => number = () => 0, opensOften = true) {
     this.#scriptBytes = scriptBytes;
-    const instanceCount = Math.max(1, Math.min(Math.floor(bytesMax / 8 / INSTANCE_BYTES), INSTANCES_MAX));
-    this.#pool = new InstancePool(instanceCount);
-    this.#instanceBytes = instanceCount * INSTANCE_BYTES;
-    this.#bytesMax = bytesMax - this.#instanceBytes;
+    this.#pool = new InstancePool(instanceCountOf(bytesMax));
+    this.#bytesMax = bytesMax - instanceCountOf(bytesMax) * INSTANCE_BYTES;
     const schemaBytes = Math.min(this.#bytesMax * SCHEMA_SHARE, SCHEMA_BYTES_MAX);
     this.#schemas = opensOften && schemaBytes > 0 ? new ParsedSchemas(schemaBytes) : undefined;
   }
@@ -82,7 +83,8 @@ export class OpenSessions {
 
   /** Changes the limit, which may close sessions. No statement may be running. */
   limit(bytesMax: number): void {
-    this.#bytesMax = bytesMax - this.#instanceBytes;
+    this.#pool.limit(instanceCountOf(bytesMax));
+    this.#bytesMax = bytesMax - instanceCountOf(bytesMax) * INSTANCE_BYTES;
     this.#scriptBytesMax = this.#bytesMax / 2;
     this.#closeOldest();
   }

@@ -22,8 +22,10 @@ import { describeMachine, machineText } from "../support/machine.ts";
 import { markdownTable, whole } from "../support/report.ts";
 import { cpuMs } from "../support/usage.ts";
 import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
+import { installProject } from "./install_project.ts";
 import { LEADER_HEAD, leaderCells, type LeaderUsage, leaderUsage, usageSince } from "./leader_usage.ts";
 
+const FILES = ["application.mjs", "checkout.mjs", "page.mjs"];
 const PACKAGES = ["kysely@0.28.20", "mysql2@3.27.0", "postgres@4.4.0"];
 /** A writer stays in an executor for a while after a large batch, so single calls are measured first. */
 const LOADS = [
@@ -96,28 +98,6 @@ function driversFor({ workload, calls }: Load): Driver[] {
   );
 }
 
-/** Returns a project with the application and an npm package, which is built if `source` is a directory. */
-function installProject(source: string): string {
-  const cwd = Deno.makeTempDirSync({ prefix: "walraft-client-" });
-  stack.defer(() => Deno.remove(cwd, { recursive: true }));
-  if (Deno.statSync(source).isFile) Deno.copyFileSync(source, `${cwd}/walraft.tgz`);
-  else execFileSync(Deno.execPath(), ["task", "--quiet", "pack", "--output", cwd], { cwd: source });
-  const [tarball] = Deno.readDirSync(cwd);
-  Deno.writeTextFileSync(`${cwd}/package.json`, "{}");
-  execFileSync("npm", [
-    "install",
-    "--ignore-scripts",
-    "--no-audit",
-    "--omit=optional",
-    tarball!.name,
-    ...PACKAGES,
-  ], { cwd });
-  for (const file of ["application.mjs", "checkout.mjs", "page.mjs"]) {
-    Deno.copyFileSync(new URL(file, import.meta.url), `${cwd}/${file}`);
-  }
-  return cwd;
-}
-
 async function startNodes(project: string, protection?: "tls" | "secret"): Promise<Nodes> {
   const { certificate, key } = await authority.sign("node");
   const token = protection === "tls" ? crypto.randomUUID() : undefined;
@@ -186,8 +166,9 @@ async function startWalraft(name: System["name"], project: string): Promise<Syst
 }
 
 async function startSystems(): Promise<System[]> {
-  const project = installProject(options.after);
-  const before = options.before === undefined ? undefined : installProject(options.before);
+  const install = (source: string): string => installProject(stack, source, FILES, PACKAGES);
+  const project = install(options.after);
+  const before = options.before === undefined ? undefined : install(options.before);
   // This replaces any authority that the machine needs for downloads, so they come first.
   Deno.env.set("NODE_EXTRA_CA_CERTS", authority.file);
   const systems = await startWalraft("walraft", project);

@@ -1,16 +1,25 @@
 /**
- * Measures whether long statements in one database delay requests to other databases. The workload is
- * single-row writes and point reads on many databases on one node. It runs first alone, and then alongside
- * one long write and eight long queries. The long write and the long queries use two additional databases.
+ * Measures what the tenants of one node cost, and how they affect each other. `--only` selects from these parts:
  *
- *   deno run -A bench/standalone/tenants_bench.ts [--databases 30] [--seconds 3] [--before PATH]
+ * - `long`: the latency of single-row writes and point reads, first alone, and then alongside one long write and
+ *   eight long queries in two other databases
+ * - `neighbors`: one tenant's scans while another saturates the node
+ * - `costs`: CPU time and memory for up to `--tenants` databases of 30 tables, with and without `--memory`
+ * - `overload`: the writes that succeed at three times the node's capacity
+ *
+ * All but the first need Linux and Node.js, and warm up for as long as they measure.
+ *
+ *   deno run -A bench/standalone/tenants_bench.ts [--only PATTERN] [--databases 30] [--tenants 400] [--seconds 6]
+ *     [--before PATH]
  */
+import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import type { NodeProcess } from "../../tests/cluster/process_cluster.ts";
+import { TenantWorkloads, WORKLOADS_HEAD } from "../client/tenant_workloads.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
 import { LatencyHistogram } from "../../net/cli/bench/latency_histogram.ts";
 import { markdownTable } from "../support/report.ts";
-import { versionsOf } from "../support/versions.ts";
+import { type Version, versionsOf } from "../support/versions.ts";
 
 export interface TenantsResult {
   readonly writes: LatencyHistogram;
@@ -93,18 +102,10 @@ async function call(
   return status === 200;
 }
 
-if (import.meta.main) {
-  const { values } = parseArgs({
-    args: Deno.args,
-    options: {
-      databases: { type: "string", default: "30" },
-      seconds: { type: "string", default: "3" },
-      before: { type: "string" },
-    },
-  });
+async function longTable(versions: readonly Version[], databases: number, seconds: number): Promise<string> {
   const rows: string[][] = [];
-  for (const { name, program } of versionsOf(values.before)) {
-    const results = await benchTenants(Number(values.databases), Number(values.seconds), program);
+  for (const { name, program } of versions) {
+    const results = await benchTenants(databases, seconds, program);
     rows.push(
       ...Object.entries(results).flatMap(([when, { writes, reads, failures }]) =>
         Object.entries({ writes, reads }).map(([what, times]) => [
@@ -117,5 +118,36 @@ if (import.meta.main) {
     );
   }
   const head = ["version", "what", "calls", "p50 ms", "p99 ms", "longest ms", "failed"];
-  console.log(markdownTable(head, rows, 2));
+  return markdownTable(head, rows, 2);
+}
+
+if (import.meta.main) {
+  const { values } = parseArgs({
+    args: Deno.args,
+    options: {
+      only: { type: "string", default: "" },
+      databases: { type: "string", default: "30" },
+      tenants: { type: "string", default: "400" },
+      seconds: { type: "string", default: "6" },
+      before: { type: "string" },
+    },
+  });
+  const [versions, seconds, only] = [
+    versionsOf(values.before),
+    Number(values.seconds),
+    new RegExp(values.only),
+  ];
+  if (only.test("long")) console.log(await longTable(versions, Number(values.databases), seconds));
+  const parts = (["neighbors", "costs", "overload"] as const).filter((part) => only.test(part));
+  for (const { name, program } of parts.length === 0 ? [] : versions) {
+    await using stack = new AsyncDisposableStack();
+    const workloads = await TenantWorkloads.start(
+      stack,
+      dirname(program),
+      Number(values.tenants),
+      seconds * 1_000,
+    );
+    for (const part of parts) await workloads[part]();
+    console.log(`\n${name}\n\n${markdownTable(WORKLOADS_HEAD, workloads.rows, 1)}`);
+  }
 }

@@ -15,7 +15,7 @@ import { LONGEST_MS } from "./long_call.ts";
 import { isRedirect, isUnusableUrl, keepingDigest, PermanentFailure } from "./permanent_failures.ts";
 import { Probes } from "./probe.ts";
 import { type CallQueue, CallQueues } from "./queue/call_queue.ts";
-import type { Place } from "./queue/lane.ts";
+import { lacksConnection, type Place } from "./queue/lane.ts";
 import { isOutOfFiles } from "./queue/open_files.ts";
 import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.ts";
 import type { Runtime } from "./runtime.ts";
@@ -258,9 +258,7 @@ export class CallRunner {
     progress.queued = queue && { queue, place: place! };
     try {
       for (;;) {
-        if (place?.state === "socket" || place?.state === "paused") {
-          queue!.leaveSocket(place, call.skipsQueue === true);
-        }
+        if (lacksConnection(place)) queue!.leaveSocket(place!, call.skipsQueue === true);
         if (place?.state === "waiting" && !await queue!.wait(place, signal) && !signal.aborted) {
           throw timedOut(progress, progress.cluster.topology.urls, QUEUE_HINT);
         }

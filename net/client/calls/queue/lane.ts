@@ -11,6 +11,11 @@ export interface Place {
   resume?: ((isAdmitted: boolean) => void) | undefined;
 }
 
+/** Whether a call that has started must ask the queue before its next attempt. */
+export function lacksConnection(place: Place | undefined): boolean {
+  return place?.state === "socket" || place?.state === "paused";
+}
+
 export class Lane {
   /** Undefined for the reads. */
   readonly database: string | undefined;

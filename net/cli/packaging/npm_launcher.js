@@ -23,7 +23,8 @@ const LAUNCH = path.join(PROGRAM, "launch.json");
  * Any other signal kills the launcher, and the program then detects that its parent has exited.
  */
 const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
-const NODE_COMMANDS = ["serve", "cluster", "dev", "demo"];
+/** These run for a long time, and read the program's files again meanwhile. */
+const LONG_COMMANDS = ["serve", "cluster", "dev", "demo", "mount"];
 const IS_LINUX = process.platform === "linux";
 const IS_MOUNT = process.argv[2] === "mount" && IS_LINUX;
 // Without a listener, SIGUSR1 would open Node's debugger.
@@ -82,16 +83,16 @@ function cacheFolder() {
     );
 }
 
-/** Returns the directory to run the program from. Commands that run nodes use a copy, which npm cannot replace. */
+/** Returns the directory to run the program from. Long-running commands use a copy, which npm cannot replace. */
 function programFolder(/** @type {string} */ folder) {
-  if (!process.argv.slice(2).some((word) => NODE_COMMANDS.includes(word))) return PROGRAM;
+  if (!process.argv.slice(2).some((word) => LONG_COMMANDS.includes(word))) return PROGRAM;
   try {
     return keepProgram(PROGRAM, folder);
   } catch (error) {
     const reason = error instanceof Error ? error.message : error;
     fs.writeSync(
       2,
-      `walraft: Cannot copy the program to ${folder} (${reason}); stop its nodes before upgrading it\n`,
+      `walraft: Cannot copy the program to ${folder} (${reason}); stop this command before you upgrade the package\n`,
     );
     return PROGRAM;
   }

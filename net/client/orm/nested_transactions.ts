@@ -29,6 +29,8 @@ const EXTRA_SHARE = 0.25;
 const JOIN_AFTER_MS_MAX = (1 - EXTRA_SHARE) * LIMITS.transactionAloneMsMax;
 /** A nested transaction that was idle for less than this is busy, and a join would gain no useful time. */
 const IDLE_MS_MIN = 20;
+/** A node closes an idle transaction's stream, which must stay open until a join. */
+const KEEP_ALIVE_MS = 0.75 * LIMITS.hranaStreamIdleMsMax;
 
 /** A read that may overlap a nested transaction, or else a call that may write, with its SQL if that is known. */
 type Access = Read | { readonly sql: string | undefined; readonly run?: undefined };
@@ -49,6 +51,7 @@ export class NestedTransactions {
   #lastAfterJoin: Promise<unknown> | undefined;
   /** The timeout's end, which each join postpones. */
   #deadlineMs: number;
+  #stopKeepAlive: (() => void) | undefined;
   #hasEnded = false;
   /** Set if a level could not be undone, so that the transaction must not commit. */
   #failure: unknown;
@@ -70,6 +73,7 @@ export class NestedTransactions {
       return value;
     } finally {
       this.#hasEnded = true;
+      this.#stopKeepAlive?.();
       this.#undone.forEach(release);
     }
   }
@@ -128,6 +132,22 @@ export class NestedTransactions {
         reject(turnError());
       });
       parent.waiting.add(resume);
+      this.#keepAlive(parent.nestedActivity.lastMs);
+    });
+  }
+
+  /** Sends a trivial query now and then, for as long as siblings wait. */
+  #keepAlive(sinceMs: number): void {
+    if (this.#hasEnded) return;
+    const { runtime } = this.#timing;
+    this.#stopKeepAlive ??= runtime.startTimer(Math.max(0, sinceMs + KEEP_ALIVE_MS - runtime.nowMs()), () => {
+      this.#stopKeepAlive = undefined;
+      let level = this.#root;
+      while (level.waiting.size === 0 && level.child !== undefined) level = level.child;
+      if (level.waiting.size === 0) return;
+      // The transaction's next statement reports a failure.
+      this.#tx.run("SELECT 1").catch(() => {});
+      this.#keepAlive(runtime.nowMs());
     });
   }
 

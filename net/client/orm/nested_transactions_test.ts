@@ -366,6 +366,14 @@ Deno.test("nested transactions remember a limited number of small reads of the t
   await checkReads("DELETE FROM t", reads("other"));
 });
 
+Deno.test("nested transactions count a read's text and parameters toward the limit", async () => {
+  const reads = new OuterReads(() => Promise.resolve(SCHEMA));
+  reads.noteWrite("DELETE FROM t");
+  const run = () => Promise.resolve({ columns: [], rows: [] } as never);
+  await OuterReads.run({ sql: "SELECT ? FROM t", params: ["x".repeat(READ_BYTES_MAX)], run }, run, [reads]);
+  await assert.rejects(reads.requireUnchanged(MINE), /too much/);
+});
+
 const readMost = (tx: WalraftTransaction, table: string) =>
   tx.all(sql.raw(`SELECT zeroblob(${READ_BYTES_MAX / 2 + 1}) FROM (SELECT count(*) FROM ${table})`));
 

@@ -1,7 +1,9 @@
 /** Tests when sibling transactions join, and that they then lose no update. */
 import { equal, match, rejects } from "node:assert/strict";
 import { sql } from "drizzle-orm";
+import { LIMITS } from "../../../core/base/limits.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";
 import { drizzle, type WalraftTransaction } from "./drizzle.ts";
 import { READ_BYTES_MAX } from "./remembered_reads.ts";
@@ -161,3 +163,34 @@ test(
       for (const n of [3, 2, 1]) void write(inner, n, 2);
     }),
 );
+
+test("are checked if other code uses their handle", LOST, (tx) => {
+  const handle = Promise.withResolvers<Tx>();
+  const stock = handle.promise.then((inner) => read(inner));
+  return awaiting(tx, async (inner, later) => {
+    handle.resolve(inner);
+    const n = await stock;
+    await later();
+    await write(inner, n - 1);
+  }, (inner) => take(inner));
+});
+
+test(
+  "get no extra time if none of them waits",
+  /timed out/,
+  (tx, sleep) => tx.transaction((inner) => take(inner, 1, () => sleep(1.05))),
+);
+
+Deno.test("siblings with a long timeout join before one of the node's limits ends the transaction", async () => {
+  const cluster = await NodeCluster.start(1);
+  const { db } = new ClientCluster(cluster);
+  await cluster.finish(db.execute("CREATE TABLE stock AS SELECT 1 AS id, 10 AS n"));
+  for (const timeoutMs of [LIMITS.hranaStreamIdleMsMax, 75_000, 3_600_000]) {
+    const done = drizzle(db).transaction((tx) => tx.transaction(awaitOther), { timeoutMs });
+    await cluster.advance(1_000);
+    await cluster.advance(Math.min(timeoutMs, 0.76 * LIMITS.transactionAloneMsMax), 1_000);
+    await cluster.finish(done);
+  }
+  equal((await cluster.finish(db.first("SELECT n FROM stock")))?.n, 7);
+  await cluster.close();
+});

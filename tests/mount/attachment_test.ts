@@ -179,6 +179,16 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     strictEqual(await application.run("ROLLBACK; SELECT sum(length(x)) FROM t"), "100000");
   },
 
+  async "a connection whose WAL transaction outlasts the owner fails, although it needs no more locks"(site) {
+    await fill(site, ["wal"]);
+    const owner = await site.own("a");
+    const reader = site.use(new ShellConnection(`${owner.directory}/wal`));
+    await reader.run(`BEGIN; ${COUNT}`);
+    strictEqual(await owner.stop(), 0, owner.log);
+    await reader.run("COMMIT");
+    await rejects(reader.run(COUNT), /unable to open/);
+  },
+
   async "a mount that must not start leaves a running application alone"({ cluster, start, use }) {
     await script(cluster.directory, "mkdir running");
     const application = use(new ShellConnection(`${cluster.directory}/running/app.db`));

@@ -26,6 +26,8 @@ interface Line {
   readonly name: string;
   readonly directory: string;
   readonly time: number;
+  /** When the connection was opened. */
+  readonly opened: number;
   readonly count: number;
   readonly token: string;
   readonly digest: string;
@@ -33,8 +35,14 @@ interface Line {
   readonly message: string;
 }
 
+/** A mount that was killed while it was the owner. */
+interface Crash {
+  readonly directory: string;
+  readonly time: number;
+}
+
 /** Returns what is wrong with one database's log. */
-function problemsIn(lines: readonly Line[]): string[] {
+function problemsIn(lines: readonly Line[], crashes: readonly Crash[]): string[] {
   const of = (...kinds: Line["kind"][]) => lines.filter(({ kind }) => kinds.includes(kind));
   const [final] = of("final");
   const [acknowledged, tried] = [of("acknowledged"), new Set(of("tried").map(({ digest }) => digest))];
@@ -45,13 +53,17 @@ function problemsIn(lines: readonly Line[]): string[] {
     acknowledged.some(({ directory, time, count }) =>
       directory === read.directory && time < read.time && count > read.count
     );
+  // A connection in WAL mode can keep the state that it had when its mount was killed.
+  const hasCrashed = ({ name, directory, opened, time }: Line) =>
+    name === "wal" &&
+    crashes.some((crash) => crash.directory === directory && opened < crash.time && crash.time < time);
   const describe = (problem: string) => (line: Line) =>
     `${problem}: ${JSON.stringify({ ...line, tokens: undefined })}`;
   return [
     ...[final!].filter((line) => line.message !== "ok" || !isCommitted(line)).map(describe("corrupt")),
     ...acknowledged.filter((line) => !isCommitted(line)).map(describe("lost")),
     ...of("read", "backup").filter((line) => !isCommitted(line)).map(describe("never committed")),
-    ...of("read", "backup").filter(isOutdated).map(describe("outdated")),
+    ...of("read", "backup").filter((line) => isOutdated(line) && !hasCrashed(line)).map(describe("outdated")),
   ];
 }
 
@@ -89,6 +101,7 @@ async function soak(seed: number) {
     })
   );
 
+  const crashes: Crash[] = [];
   for (let event = 0; event < EVENTS; event++) {
     await sleep(random.integer(0, 3_000));
     const directory = random.pick(["a", "b"]);
@@ -99,7 +112,11 @@ async function soak(seed: number) {
       if (random.chance(0.8)) await mounts.get(directory)!.logged(/Mounted|Waiting as a standby/);
     } else {
       ok(!/Cannot mount|Traceback/.test(running.log), running.log);
-      await running.stop(random.chance(0.25) ? "SIGKILL" : "SIGTERM");
+      const signal = random.chance(0.25) ? "SIGKILL" : "SIGTERM";
+      await running.stop(signal);
+      if (signal === "SIGKILL" && /Mounted/.test(running.log)) {
+        crashes.push({ directory: running.directory, time: Date.now() / 1_000 });
+      }
       mounts.delete(directory);
     }
     if (mounts.size === 0 || random.chance(0.3)) continue;
@@ -120,7 +137,7 @@ async function soak(seed: number) {
   );
   console.log(`Seed ${seed}: ${counts.join(", ")}`);
   for (const all of Map.groupBy(lines, ({ name }) => name).values()) {
-    deepStrictEqual(problemsIn(all).slice(0, 5), [], `Seed ${seed}`);
+    deepStrictEqual(problemsIn(all, crashes).slice(0, 5), [], `Seed ${seed}`);
     ok(all.some(({ kind }) => kind === "read"));
   }
 }

@@ -100,13 +100,13 @@ def back_up(db, path):
         target.close()
 
 
-def read_once(name, db, scratch):
+def read_once(name, db, opened, scratch):
     started = time.time()
     if rng.random() < 0.8:
         run(db, "BEGIN")
         state = state_of(db, rng.choice([0, 0, 0, 0.7]))
         run(db, "COMMIT")
-        return note("read", name, time=started, **state)
+        return note("read", name, time=started, opened=opened, **state)
     back_up(db, f"{scratch}/copy.db")
     try:
         copy = connect(f"{scratch}/copy.db", "rw")
@@ -114,7 +114,7 @@ def read_once(name, db, scratch):
         copy.close()
     except ERRORS:
         state = {}
-    note("backup", name, time=started, **state)
+    note("backup", name, time=started, opened=opened, **state)
 
 
 def read():
@@ -126,21 +126,22 @@ def read():
         name, db, scratch = rng.choice(NAMES), None, tempfile.mkdtemp()
         try:
             if len(connections) < 4 and rng.random() < 0.4:
-                connections.append((name, connect(f"{directory}/{name}.db", rng.choice(["ro", "rw"]))))
+                opened = time.time()
+                connections.append((name, connect(f"{directory}/{name}.db", rng.choice(["ro", "rw"])), opened))
             elif connections:
                 # The oldest connection stays idle for longest.
-                [(name, db)] = rng.choices(connections, weights=[0.1, 1, 1, 1][:len(connections)])
-                read_once(name, db, scratch)
+                [(name, db, opened)] = rng.choices(connections, weights=[0.1, 1, 1, 1][:len(connections)])
+                read_once(name, db, opened, scratch)
         except ERRORS as error:
             note("error", name, message=str(error))
             # A connection that has failed may stay open, and be used again.
             if db is not None and (db.in_transaction or rng.random() < 0.7):
-                connections.remove((name, db))
+                connections.remove((name, db, opened))
                 close(db)
         shutil.rmtree(scratch)
         if connections and rng.random() < 0.15:
             close(connections.pop()[1])
-    for _, db in connections:
+    for _, db, _ in connections:
         close(db)
 
 

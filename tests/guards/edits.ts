@@ -81,7 +81,11 @@ export function guardEdits(file: string, source: string, withStatements: boolean
     if (value?.type !== "LogicalExpression" || value.operator === "??") return [];
     return operands(value, value.operator).map(force(value.operator === "&&"));
   };
-  return nodes.flatMap(editsOf).map(located(file, source));
+  // Code outside functions has already run when an edit becomes active.
+  const scopes = nodes.filter(({ type }) => type.includes("Function") || type === "ClassBody");
+  const runsLater = (edit: Found): boolean =>
+    scopes.some(({ start, end }) => start <= edit.start && edit.end <= end);
+  return nodes.flatMap(editsOf).filter(runsLater).map(located(file, source));
 }
 
 /** Whether one of the edit's lines is in one of the ranges. */

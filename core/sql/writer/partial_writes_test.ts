@@ -1,6 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { mayWritePartially } from "../../sql_text/partial_writes.ts";
+import { SqlSession } from "../sql_session.ts";
 
 const SCHEMA = [
   "CREATE TABLE Typed (id INTEGER PRIMARY KEY, n INTEGER) /* ) */ Strict",
@@ -8,6 +9,7 @@ const SCHEMA = [
   "CREATE TABLE lenient (id INTEGER PRIMARY KEY ON CONFLICT REPLACE)",
   "CREATE TABLE source (kind, list, n)",
   "CREATE INDEX kinds ON source (kind)",
+  "CREATE TABLE sums (n)",
   "CREATE TABLE copied (n)",
   "CREATE TABLE keyed (n)",
   "CREATE TRIGGER copy AFTER INSERT ON copied BEGIN INSERT INTO typed (n) SELECT new.n; END",
@@ -16,7 +18,7 @@ const SCHEMA = [
   "INSERT INTO plain VALUES (1, 5), (2, 'x')",
   "INSERT INTO source VALUES (1, '[1]', 1), (2, '[', 9223372036854775807), (2, '[2]', 5)",
 ];
-const TABLES = ["typed", "plain", "lenient", "source", "copied", "keyed"];
+const TABLES = ["typed", "plain", "lenient", "source", "sums", "copied", "keyed"];
 const STATE = `SELECT * FROM (${
   TABLES.map((name) => `SELECT '${name}', rowid FROM ${name}`).join(" UNION ALL ")
 }
@@ -33,12 +35,12 @@ const FAILURES = [
   ["UPDATE OR REPLACE plain SET id = n"],
   ["INSERT INTO lenient VALUES (1), ('x')"],
   ["INSERT INTO keyed VALUES ('x')"],
-  ["INSERT INTO source (n) SELECT sum(n) FROM (SELECT * FROM source) GROUP BY kind"],
+  ["INSERT INTO sums SELECT sum(n) FROM source GROUP BY kind"],
   ["INSERT OR IGNORE INTO plain (n) SELECT value FROM source, json_each(list)"],
   ["UPDATE plain SET n = (SELECT count(*) FROM JSON_TREE(plain.n))"],
   [
     "CREATE VIEW counts AS SELECT id, (SELECT count(*) FROM json_each(n)) AS n FROM plain",
-    "UPDATE source SET n = (SELECT n FROM counts WHERE id = kind)",
+    "UPDATE source SET n = (SELECT n + 7 FROM counts WHERE id = kind)",
   ],
 ];
 
@@ -98,4 +100,22 @@ Deno.test("ordinary statements and tables need no savepoint", () => {
     "UPDATE t SET sum = (SELECT max(checksum) FROM u)",
   ];
   for (const sql of ordinary) equal(mayWritePartially(sql), false, sql);
+});
+
+Deno.test("only a write to a STRICT table runs internal statements", async () => {
+  const database = await SqlDatabase.open();
+  database.batch(SCHEMA);
+  const { internal } = SqlSession.prototype;
+  using _ = { [Symbol.dispose]: () => SqlSession.prototype.internal = internal };
+  let count = 0;
+  SqlSession.prototype.internal = function (...given) {
+    count++;
+    return internal.apply(this, given) as never;
+  };
+  const counts = ["plain", "plain", "typed"].map((table) => {
+    count = 0;
+    database.inside(`UPDATE ${table} SET n = 1`);
+    return count;
+  });
+  deepEqual(counts.slice(1), [0, 2]);
 });

@@ -369,6 +369,16 @@ test("a call that gets no response times out", async (s) => {
   });
 });
 
+test("a call that the node does not time ends exactly at its timeout", async (s) => {
+  const [a] = s.nodes;
+  a.script = silence;
+  const arrived = a.next("/v1/cluster");
+  const call = s.client({ discover: false, timeoutMs: 1_500 }, [a.url]).cluster();
+  await arrived;
+  s.runtime.advance(1_500);
+  await assert.rejects(call, { code: "timeout", message: /within 1500 ms$/ });
+});
+
 test("a timeout gives the node's explanation if that arrives just afterward", async (s) => {
   const [a] = s.nodes;
   const db = s.client({ discover: false, timeoutMs: 1_500 }, [a.url]).database("main");

@@ -177,6 +177,7 @@ Deno.test("S3Store counts a multipart upload as stored only if the store confirm
 Deno.test("S3Store abandons a multipart upload after a conflict", async () => {
   const responses = [rejection(409, "ConditionalRequestConflict"), new Response(COMPLETED)];
   assert.match((await completeWith(...responses)).join(), /another request changed .*,POST GET DELETE$/);
+  assert.deepEqual(await completeWith(rejection(412, "PreconditionFailed")), [false, "POST DELETE"]);
 });
 
 Deno.test("S3Store retries a request that times out", async () => {

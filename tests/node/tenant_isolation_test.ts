@@ -301,3 +301,21 @@ Deno.test("a slow statement in one of many open transactions delays at most one 
   // The executors that these transactions added keep few sessions.
   ok(limits.length > 10 && limits.filter((mib) => mib > 24).length <= 4, `${limits}`);
 });
+
+for (const title of ["new slow queries", "known slow queries"]) {
+  Deno.test(`a tenant's scans keep an executor while ${title} take the new ones`, async () => {
+    const tenants = await Tenants.start(["busy", "quiet"]);
+    await LOADS[title]!(tenants);
+    await tenants.cluster.advance(1_500);
+    let count = 0;
+    const { clock } = tenants.cluster.network;
+    tenants.repeat(1, "quiet", async (db) => {
+      await everyRequest(db).scan();
+      count++;
+      await sleep(clock, 20);
+    });
+    await tenants.cluster.advance(1_000);
+    tenants.stop();
+    ok(count >= 10, `${count} scans`);
+  });
+}

@@ -495,6 +495,10 @@ export class ExecutorSlots {
     return this.#slots.length >= this.countMax;
   }
 
+  get count(): number {
+    return this.#count;
+  }
+
   /** Without a memory budget, the most executors that can run anything but short statements. */
   get longCountMax(): number {
     return this.#count - 1 + EXTRA_MAX;

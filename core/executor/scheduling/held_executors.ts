@@ -1,4 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
+import type { ReadLane } from "./costs.ts";
 import type { QueryJob } from "../pool/job.ts";
 import { type ExecutorSlot, type ExecutorSlots, EXTRA_MAX } from "../pool/slots.ts";
 
@@ -15,29 +16,46 @@ const OVERRUN_CHECKS = 2;
 /** Longer than it takes to notice a slow query and to start another executor, even on a busy machine. */
 const YIELD_MS = 3_000;
 
+interface Running {
+  readonly read: QueryJob;
+  readonly isRecent: boolean;
+  readonly isSlow: boolean;
+}
+
 /**
  * The executors that are not available for queries right now. On a node with several databases and no memory
  * budget, this decides which database may take another. See "Scheduling" in README.md.
  */
 export class HeldExecutors {
+  readonly #slots: ExecutorSlots;
   readonly #freeCount: number;
-  readonly #running: { readonly read: QueryJob; readonly isRecent: boolean }[] = [];
+  readonly #running: Running[] = [];
 
   constructor(slots: ExecutorSlots, nowMs: Milliseconds) {
+    this.#slots = slots;
     this.#freeCount = slots.longCountMax -
       slots.all.filter((slot) => slot.isInTransaction || isHeld(slot)).length;
-    for (const { jobs: [read], beganMs } of slots.all.filter(isHeld)) {
-      if (read?.kind === "query") this.#running.push({ read, isRecent: nowMs - beganMs < YIELD_MS });
+    for (const { jobs: [read], beganMs, isSlow, hasUsedCpu } of slots.all.filter(isHeld)) {
+      if (read?.kind !== "query") continue;
+      this.#running.push({ read, isRecent: nowMs - beganMs < YIELD_MS, isSlow: isSlow || hasUsedCpu });
     }
   }
 
   /** Whether the query's share has space. A share always has one executor, and grows only while more remain. */
-  allows({ view: { database }, share }: QueryJob): boolean {
-    if (share === "none") return true;
-    const { length } = this.#running.filter(({ read }) =>
-      read.view.database === database && read.share === share
-    );
-    return length === 0 || this.#freeCount > Math.min(length, LEFT_MAX);
+  allows({ view: { database }, share, lane }: QueryJob): boolean {
+    const own = this.#running.filter(({ read }) => read.view.database === database && read.share === share);
+    if (share === "none" || own.length === 0) return true;
+    const isGrowing = share !== "fast" && lane !== "short" &&
+      own.some(({ isRecent, isSlow }) => isRecent && isSlow);
+    if (isGrowing && !this.#hasSpare(lane)) return false;
+    return this.#freeCount > Math.min(own.length, LEFT_MAX);
+  }
+
+  /** Whether a slow query would leave a running executor for other databases' longer queries, and one for short ones. */
+  #hasSpare(lane: ReadLane): boolean {
+    const { all, idle, count } = this.#slots;
+    return all.filter(isFreeSoon).length >= Math.min(3, count) ||
+      (lane === "long" && idle.some((slot) => slot.isSlow && !slot.isInTransaction));
   }
 
   /**

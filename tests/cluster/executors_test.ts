@@ -117,7 +117,7 @@ Deno.test("kill -9 of all executors fails only the statements that they were run
 const COMPARE = "replace(hex(zeroblob(?)), '0', 'a') LIKE '%' || replace(hex(zeroblob(?)), '0', 'a') || 'b'";
 const DEADLY = [2_000_000, 2_000];
 
-Deno.test("a statement that crashes executors affects no other, and all nodes reject it after two crashes (promise 7)", async () => {
+Deno.test("a statement that hangs executors affects no other, and all nodes reject it after two attempts (promise 7)", async () => {
   await using cluster = await ProcessCluster.start(3);
   const [first] = cluster.nodes as [NodeProcess];
   strictEqual((await ask(first, "main", "execute", { sql: TABLE })).status, 200);
@@ -127,7 +127,7 @@ Deno.test("a statement that crashes executors affects no other, and all nodes re
   /** Errors received by a client that retries the statement on each node in turn. */
   const tries: string[] = [];
   const persistent = (async () => {
-    while (tries.length < 12 && !tries.at(-1)?.includes("has crashed")) {
+    while (tries.length < 12 && !tries.at(-1)?.includes("all nodes reject it")) {
       const node = cluster.nodes[tries.length % 3]!;
       tries.push((await query(node, DEADLY, 300)).body.error.message);
     }
@@ -145,12 +145,12 @@ Deno.test("a statement that crashes executors affects no other, and all nodes re
   await Promise.all([persistent, ...innocents]);
   for (const node of cluster.nodes) {
     await eventually(`${node.name} rejects the statement`, async () => {
-      return /has crashed/.test((await query(node, DEADLY, 300)).body.error.message);
+      return /it timed out \d+ times/.test((await query(node, DEADLY, 300)).body.error.message);
     });
     const { stdout } = await walraft(["status", node.url]);
     match(
       stdout,
-      /trouble: database main has quarantined a statement for 5 min.* crashed \d+ executors.*: SELECT replace/,
+      /trouble: database main has quarantined a statement for 5 min.* timed out \d+ times.*: SELECT replace/,
     );
   }
 });

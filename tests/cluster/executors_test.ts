@@ -55,6 +55,9 @@ Deno.test("long statements do not block other databases, and their executors exi
     ...[1, 2, 3, 4].map(() => ask(node, "slow", "query", { sql: ENDLESS })),
   ].map((asked) => asked.catch(() => {}).finally(() => ended++));
   for (let i = 1; i <= 20; i++) {
+    if (i === 10) {
+      await eventually("every long statement runs", () => Promise.resolve(executorsOf(node).length > 5));
+    }
     strictEqual((await ask(node, "quick", "execute", { sql: "INSERT INTO t VALUES (1)" })).status, 200);
     strictEqual(await count(node, "quick"), i);
   }

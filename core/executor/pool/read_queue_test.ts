@@ -32,6 +32,12 @@ Deno.test("ReadQueue serves its flows in turn, and each flow in order", () => {
   ]);
 });
 
+Deno.test("ReadQueue keeps the turn of a flow that may not run", () => {
+  const queue = queueOf("a1 b1 b2 c1");
+  const taken = queue.take("short", 2, ({ flow }) => flow !== "a", () => 0).map(({ name }) => name);
+  deepStrictEqual([taken, take(queue)], [["b1", "c1"], "a1 b2"]);
+});
+
 Deno.test("ReadQueue gives returned queries the next turns, but only one for each flow", () => {
   const queue = queueOf("c1 a3");
   queue.putBack([read("a1"), read("a2"), read("b1"), read("b2", "long")]);

@@ -92,6 +92,8 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
         () => Promise.resolve(existsSync(`${standby.directory}/${mode}/later`)),
       );
       strictEqual(await reader.run(MOVES), "0");
+      // Some drivers open any WAL that exists for writing.
+      strictEqual(existsSync(`${path}-wal`), mode === "wal");
       strictEqual(await reader.run(`COMMIT; ${MOVES}`), "30");
     }
   },

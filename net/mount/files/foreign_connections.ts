@@ -2,7 +2,7 @@ import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
 import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
 import type { RangeLock } from "../../../core/mount/range_locks.ts";
 import { Errno, fromRaw, SystemError } from "../system/libc.ts";
-import { type LocalInode, rawPathOf } from "./local_inode.ts";
+import { type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.ts";
 
 /**
  * Keeps a connection from the side files of a database that it has not opened through this mount, such as one from
@@ -32,6 +32,8 @@ export class ForeignConnections {
     const hasLock = ({ locks }: LocalInode): boolean =>
       locks.some((lock) => isDatabaseLock(lock) && isOwn(lock.pid));
     if (this.#locked.values().some((database) => hasName(database) && hasLock(database))) return;
+    // An empty file has nothing to protect. It may be the mount point of a database from another volume.
+    if (!side.links.some(hasDatabase)) return;
     this.#report(
       `Cannot use ${
         fromRaw(rawPathOf(side) ?? "a side file")
@@ -44,4 +46,9 @@ export class ForeignConnections {
 
 function isDatabaseLock({ first, last }: RangeLock): boolean {
   return first <= SHARED_LOCK && SHARED_LOCK <= last;
+}
+
+function hasDatabase({ parent, name }: Link): boolean {
+  using database = openLink({ parent, name: databaseOf(name) });
+  return database !== undefined && database.status().size > 0;
 }

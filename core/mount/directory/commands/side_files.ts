@@ -29,7 +29,7 @@ export async function requireOwnSideFiles(
 ): Promise<void> {
   const { copy, record, ports, turns } = state;
   // The working copy's position must stay, and it may not be in the cluster's history.
-  const tree = new StoredTree(record.database, ports.queries, { position: START });
+  const tree = new StoredTree(record.database, ports.queries, { position: START }, turns);
   const { rows } = await tree.listAll();
   const sides = new Set([rows, copy.byPath].flatMap((paths) => paths.keys().filter(isSideFile).toArray()));
   for (const side of [...sides].sort()) {

@@ -50,8 +50,9 @@ export async function compare(
   const current = await tree.listAll().catch((error) =>
     error instanceof Diverged ? undefined : Promise.reject(error)
   );
-  const known = knownContentOf(
+  const known = await knownContentOf(
     copy,
+    turns,
     current === undefined ? await tree.lastSharedVersion(copy.history) : Infinity,
   );
   if (current === undefined) copy.reset();
@@ -94,12 +95,16 @@ export async function compare(
   };
 }
 
-function knownContentOf(copy: WorkingCopy, lastSharedVersion: number): Map<number, KnownContent> {
+async function knownContentOf(
+  copy: WorkingCopy,
+  turns: Turns,
+  lastSharedVersion: number,
+): Promise<Map<number, KnownContent>> {
   const known = new Map<number, KnownContent>();
-  for (const { inode, version, hashes } of copy.entries()) {
-    if (hashes === undefined || Math.max(version, hashes.newestVersion) > lastSharedVersion) continue;
+  await turns.each(copy.entries(), ({ inode, version, hashes }) => {
+    if (hashes === undefined || Math.max(version, hashes.newestVersion) > lastSharedVersion) return;
     known.set(inode, { version, hashes });
-  }
+  });
   return known;
 }
 

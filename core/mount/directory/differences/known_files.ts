@@ -28,9 +28,12 @@ export async function checkKnownFiles(
 ): Promise<KnownFiles> {
   const unproven = new Set<Path>();
   const reowned: Path[] = [];
-  for (const entry of entries) {
+  const unsettled: [Entry, isSuspect: boolean][] = [];
+  await turns.each(entries, (entry) => {
     const isSuspect = doubtsStamps || entry.paths.some((path) => changes.has(path));
-    if (!isSuspect && entry.hashes !== undefined) continue;
+    if (isSuspect || entry.hashes === undefined) unsettled.push([entry, isSuspect]);
+  });
+  for (const [entry, isSuspect] of unsettled) {
     await turns.step();
     const alike = pathsThatLookAlike(copy.disk, entry, changes);
     const [first] = alike;

@@ -33,10 +33,10 @@ export class DirectoryState {
 
   constructor(readonly record: MountRecord, readonly ports: DirectoryPorts) {
     this.copy = new WorkingCopy(ports.disk, new Exclusions(record));
-    this.tree = new StoredTree(record.database, ports.queries, this.copy);
+    this.turns = new Turns(ports.clock, ports.signal);
+    this.tree = new StoredTree(record.database, ports.queries, this.copy, this.turns);
     this.manifest = new Manifest(this.copy, record, ports);
     this.setAside = new SetAside(this.copy, ports);
-    this.turns = new Turns(ports.clock, ports.signal);
     this.follower = new Follower(
       this.copy,
       this.tree,

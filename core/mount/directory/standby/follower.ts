@@ -215,10 +215,11 @@ export class Follower {
     this.version = undefined;
     const foreign = [...changes.keys(), ...unproven];
     for (const path of foreign) this.#copy.name(path, undefined);
-    const paths = new Set([...this.#outdated(listing, rows.keys()), ...retouched, ...foreign]);
-    for (const path of this.#copy.byPath.keys()) if (!rows.has(path)) paths.add(path);
+    const paths = new Set([...retouched, ...foreign]);
+    await this.#turns.each(rows, ([path, row]) => this.#copy.isAt(path, row) || paths.add(path));
+    await this.#turns.each(this.#copy.byPath.keys(), (path) => rows.has(path) || paths.add(path));
     // Changing a name changes its directory's time.
-    for (const path of [...paths]) if (rows.has(parentOf(path))) paths.add(parentOf(path));
+    await this.#turns.each([...paths], (path) => rows.has(parentOf(path)) && paths.add(parentOf(path)));
     await this.#update(
       listing,
       [...paths].filter((path) => localChanges === "set aside" || !changes.has(path)),
@@ -280,7 +281,7 @@ export class Follower {
 
   async #change(listing: Listing, paths: readonly Path[]): Promise<void> {
     const present = paths.filter((path) => listing.rows.get(path) !== undefined);
-    for (const path of present) this.#requireStorable(path, listing);
+    await this.#turns.each(present, (path) => this.#requireStorable(path, listing));
     try {
       if (paths.length > 0) await this.#rename(listing, paths, present);
       const wanted = [
@@ -314,12 +315,12 @@ export class Follower {
     const copy = this.#copy;
     const wanted = new Set(present.map((path) => rows.get(path)!.inode));
     const holders = new Map<number, Entry>();
-    for (const [path, row] of rows) {
+    await this.#turns.each(rows, ([path, row]) => {
       const entry = copy.byPath.get(path);
       if (entry !== undefined && entry.inode === row?.inode && wanted.has(row.inode)) {
         holders.set(row.inode, entry);
       }
-    }
+    });
     await this.#clearMoving();
     for (const path of paths.toReversed()) {
       await this.#turns.step();

@@ -18,6 +18,7 @@ import {
   textOfPath,
   typeOf,
 } from "../stored_format.ts";
+import type { Turns } from "../turns.ts";
 
 /** A query returns at most 4 MiB of content, so an interrupted download repeats little. */
 const CHUNKS_PER_QUERY = 128;
@@ -90,10 +91,17 @@ type StoredRow = Omit<FileRow, "modifiedNs"> & { readonly name: string; readonly
 /** Reads the files' database. Its content is not trusted, because any holder of its token can write to it. */
 export class StoredTree {
   readonly #queries: ClusterQueries;
+  readonly #turns: Turns;
   readonly #reader: { position: Position };
 
   /** @param reader its position advances to each snapshot that is read, before the result is returned */
-  constructor(readonly database: string, queries: ClusterQueries, reader: { position: Position }) {
+  constructor(
+    readonly database: string,
+    queries: ClusterQueries,
+    reader: { position: Position },
+    turns: Turns,
+  ) {
+    this.#turns = turns;
     this.#queries = queries;
     this.#reader = reader;
   }
@@ -182,7 +190,7 @@ export class StoredTree {
     const files = rows.filter(({ number }) => number === null);
     const remaining = files.filter(({ remaining }) => remaining !== null)
       .map(({ name, remaining }) => [fromHex(name), new Set<number>(JSON.parse(remaining!))] as const);
-    return { head, rows: this.#rowsOf(files), chunks, remaining: new Map(remaining) };
+    return { head, rows: await this.#rowsOf(files), chunks, remaining: new Map(remaining) };
   }
 
   /** Yields pages of chunks, in the order of the ranges and their bytes. */
@@ -274,18 +282,18 @@ export class StoredTree {
 
   async #list(sql: string, after: number, ...values: string[]): Promise<Listing> {
     const { head, rows } = await this.#read<StoredRow>(sql, FILE_COLUMN_COUNT, after, ...values);
-    return { head, rows: this.#rowsOf(rows) };
+    return { head, rows: await this.#rowsOf(rows) };
   }
 
-  #rowsOf(stored: readonly StoredRow[]): Listing["rows"] {
+  async #rowsOf(stored: readonly StoredRow[]): Promise<Listing["rows"]> {
     const rows = new Map<Path, FileRow | undefined>();
-    for (const row of stored) {
+    await this.#turns.each(stored, (row) => {
       const path = fromHex(row.name);
       if (!isValidPath(path) || path.length > LIMITS.mountPathBytesMax) {
         throw this.corrupt(`it has the invalid path ${JSON.stringify(textOfPath(path))}`);
       }
       rows.set(path, row.inode === null ? undefined : this.#fileRowOf(path, row));
-    }
+    });
     return rows;
   }
 

@@ -179,6 +179,17 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     strictEqual(await application.run("ROLLBACK; SELECT sum(length(x)) FROM t"), "100000");
   },
 
+  async "a connection from before the start fails even if its process has lost its lock"(site) {
+    const path = `${await fill(site, ["wal"])}/wal`;
+    const early = site.use(new ShellConnection(path));
+    // The shell opens and closes the file itself, which releases the process's locks on it.
+    for (const command of [COUNT, ".connection 1", `.open ${path}`, ".connection 0"]) {
+      await early.run(command);
+    }
+    await site.own("a");
+    await rejects(early.run(COUNT), /unable to open/);
+  },
+
   async "a connection whose WAL transaction outlasts the owner fails, although it needs no more locks"(site) {
     await fill(site, ["wal"]);
     const owner = await site.own("a");

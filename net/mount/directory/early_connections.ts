@@ -149,11 +149,10 @@ export class EarlyConnections implements EarlyUsers, AsyncDisposable {
         each !== Deno.pid && locksOf(each).some((lock) => database.isTransaction(lock))
       );
     const process = pid ? `process ${pid}` : "a process that this mount cannot see";
+    const name = textOfPath(database.path);
     this.#report(
-      `Waiting for ${process} to end its transaction in ${
-        textOfPath(database.path)
-      }, which it opened before ` +
-        "the mount started. To continue, close that connection or stop the process",
+      `Waiting for ${process} to end its transaction in ${name}, which it opened before the mount started. ` +
+        "To continue, close that connection or stop the process",
     );
   }
 

@@ -6,6 +6,7 @@ import type { Turns } from "../../../core/mount/directory/turns.ts";
 import { isDatabase, isInWalMode } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
 import { unusableWalHeader } from "../../../core/mount/sqlite_format/wal_format.ts";
 import {
+  OPEN_LOCK,
   READ_LOCKS,
   unusableIndexHeaders,
   WRITE_LOCK,
@@ -53,7 +54,7 @@ export class EarlyDatabase implements Disposable {
       return writer.first === 0 ? undefined : writer;
     }
     const reader = lockOn(file, SHARED_LOCK);
-    this.#hasWalUser = reader !== undefined && this.#mayUseWal;
+    this.#hasWalUser = (reader !== undefined || this.#isIndexOpen) && this.#mayUseWal;
     return this.#hasWalUser ? this.#lockIndex() : reader;
   }
 
@@ -95,6 +96,13 @@ export class EarlyDatabase implements Disposable {
   [Symbol.dispose](): void {
     this.#file.close();
     this.#index?.file.close();
+  }
+
+  /** A process loses its lock on the database if it closes another descriptor for it, but its connection continues. */
+  get #isIndexOpen(): boolean {
+    if (!this.#exists("-shm")) return false;
+    using index = this.#disk.openDescriptor(`${this.path}-shm`, "read");
+    return lockOn(index, OPEN_LOCK) !== undefined;
   }
 
   /** An encrypted header does not show the mode. */

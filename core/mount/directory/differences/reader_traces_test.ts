@@ -1,6 +1,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { type DirectoryMachine, withMachines } from "../../../../tests/support/directory_machine.ts";
+import { sampleIndex } from "../../../../tests/support/mounted_pager.ts";
 import {
   putSnapshot,
   snapshotsAfter,
@@ -79,6 +80,9 @@ Deno.test("anything that a reader cannot have done remains an edit", async () =>
     ({ unmounted }) => unmounted.put("app.db-journal", "notes"),
     ({ unmounted }) => unmounted.put("app.db-shm", "my own notes"),
     ({ unmounted }) => unmounted.create("text-wal"),
+    ({ unmounted }) => unmounted.makeDirectories("app.db-journal"),
+    ({ unmounted }) => unmounted.put("app.db-wal", new Uint8Array(100)),
+    ({ unmounted }) => unmounted.remove("app.db"),
     ({ unmounted }) => unmounted.remove("text-shm"),
     async (machine) => {
       await runSqlite(machine, "", "SELECT * FROM t");
@@ -102,3 +106,21 @@ Deno.test("anything that a reader cannot have done remains an edit", async () =>
     ok(machine.disk.status("app.db-wal"));
   });
 });
+
+Deno.test("a reader may leave an ended journal or an empty WAL, also next to an encrypted database", () =>
+  withMachines(async (machine) => {
+    const { unmounted, disk } = machine;
+    await putSnapshot(unmounted, snapshotsAfter([SCRIPTS.hot])[0]!, "hot/");
+    await unmounted.put("plain", snapshotsAfter([SCRIPTS.checkpointed])[0]!["app.db"]!);
+    for (const name of ["encrypted", "logged", "logged-wal"]) await unmounted.put(name, "ciphertext");
+    await machine.upload();
+    const expected = disk.describe();
+    await runSqlite(machine, "hot/", "SELECT * FROM t");
+    await unmounted.put("hot/app.db-journal", new Uint8Array(2_000));
+    for (const name of ["plain-wal", "encrypted-wal"]) await unmounted.create(name);
+    for (const name of ["encrypted-shm", "logged-shm"]) {
+      await unmounted.put(name, name === "logged-shm" ? "" : sampleIndex(2));
+    }
+    await machine.prepare();
+    deepStrictEqual([disk.describe(), machine.kept], [expected, {}]);
+  }));

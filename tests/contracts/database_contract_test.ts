@@ -52,6 +52,22 @@ const SAME: Calls = {
       for (const insert of inserts) await tx.execute(`INSERT ${insert}`).catch(() => {});
       return (await tx.query("SELECT n FROM s")).rows;
     }),
+  "counters of writes to a full-text index": async (db) => {
+    await db.batch([
+      "CREATE TABLE s (n INTEGER) STRICT",
+      "CREATE VIRTUAL TABLE words USING fts5 (v)",
+      "CREATE TRIGGER indexed AFTER INSERT ON t BEGIN INSERT INTO words VALUES (new.v); END",
+    ]);
+    return await db.transaction(async (tx) => {
+      const counts = [];
+      for (const table of ["t", "words"]) {
+        counts.push((await tx.execute(`INSERT INTO ${table} (v) VALUES (?), ('c'), ('d')`, ["b"])).changes);
+        await tx.execute("INSERT INTO s VALUES (changes())");
+      }
+      await tx.execute("INSERT INTO s VALUES (1), ('x')").catch(() => {});
+      return [counts, (await tx.query("SELECT n FROM s")).rows];
+    });
+  },
   "two statements": (db) => db.execute(`${ADD}; ${ADD}`),
   "two statements in a batch": (db) => db.batch([`${ADD}; ${ADD}`]),
   "two statements in a transaction": (db) =>

@@ -91,6 +91,20 @@ Deno.test("FAIL keeps the earlier rows of a STRICT table, as in SQLite", async (
   deepEqual(await database.rows("SELECT n FROM t UNION ALL SELECT n FROM u"), [[3], [3], [1]]);
 });
 
+Deno.test("the savepoint keeps changes(), although it makes a full-text index write", async () => {
+  const database = await SqlDatabase.open();
+  database.batch([
+    "CREATE TABLE t (n INTEGER) STRICT",
+    "CREATE TABLE log (n INTEGER) STRICT",
+    "CREATE VIRTUAL TABLE words USING fts5 (n)",
+    "CREATE TRIGGER indexed AFTER INSERT ON t BEGIN INSERT INTO words VALUES (new.n); END",
+  ]);
+  for (const table of ["t", "words"]) {
+    database.inside(`INSERT INTO ${table} VALUES (1), (2), (3)`, "INSERT INTO log VALUES (changes())");
+  }
+  deepEqual(database.inside("SELECT n FROM log").rows, [[3], [3]]);
+});
+
 Deno.test("ordinary statements and tables need no savepoint", () => {
   const ordinary = [
     "CREATE TABLE district (strict, sum, note DEFAULT 'strict') -- STRICT",

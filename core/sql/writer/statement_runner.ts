@@ -211,10 +211,10 @@ export class StatementRunner {
   inSavepoint<T>(compiled: CompiledStatement | undefined, work: () => T): T {
     const { connection } = this.#session;
     const { rebuildState } = this.foreignKeys;
-    this.#session.internal(`SAVEPOINT ${STATEMENT_SAVEPOINT}`);
+    this.#controlSavepoint("SAVEPOINT");
     try {
       const result = work();
-      this.#session.internal(`RELEASE ${STATEMENT_SAVEPOINT}`);
+      this.#controlSavepoint("RELEASE");
       return result;
     } catch (error) {
       if (!isOrdinary(error) || connection.failure !== undefined || connection.isAutocommit()) throw error;
@@ -224,12 +224,20 @@ export class StatementRunner {
       const isUndone = compiled !== undefined && error instanceof SqliteError &&
         !(compiled.countsChanges && needsUndo(compiled.sql, error.resultCode));
       if (!isUndone) {
-        this.#session.internal(`ROLLBACK TO ${STATEMENT_SAVEPOINT}`);
+        this.#controlSavepoint("ROLLBACK TO");
         this.foreignKeys.noteFailure(rebuildState);
       }
-      this.#session.internal(`RELEASE ${STATEMENT_SAVEPOINT}`);
+      this.#controlSavepoint("RELEASE");
       throw error;
     }
+  }
+
+  /** Keeps `changes()`, because a full-text index writes its pending rows at a savepoint's start and end. */
+  #controlSavepoint(verb: "SAVEPOINT" | "RELEASE" | "ROLLBACK TO"): void {
+    const { connection } = this.#session;
+    const changes = connection.clientChanges();
+    this.#session.internal(`${verb} ${STATEMENT_SAVEPOINT}`);
+    connection.setChanges(changes);
   }
 
   /** Statistics do not count a replayed statement, because they have counted its rehearsal. */

@@ -1,5 +1,5 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
-import { COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.ts";
+import { callsOneOf, COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.ts";
 import { needsUndo } from "../../../../core/sql_text/partial_writes.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
@@ -14,6 +14,7 @@ import { overrideSqlClock } from "./sql_clock.ts";
 import { hasKeywords } from "../../../../core/sql_text/keywords.ts";
 
 const isUpsert = hasKeywords("do", "update");
+const callsCounter = callsOneOf("last_insert_rowid", "changes");
 
 /** A statement whose parameters use the API's JSON encoding. */
 export interface LocalStatement {
@@ -31,6 +32,7 @@ export interface LocalResult {
 }
 
 const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
+const VIRTUAL_TABLE = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0 LIMIT 1";
 const COUNTERS = "SELECT total_changes(), changes(), last_insert_rowid()";
 
 /** Converts the rows to objects keyed by column name. */
@@ -180,7 +182,7 @@ export class LocalSqlite {
       return [];
     };
     const keyword = keywordOf(sql);
-    const rows = this.isInTransaction && COUNTS_CHANGES.test(keyword)
+    const rows = this.isInTransaction && COUNTS_CHANGES.test(keyword) && this.#allowsSavepoint(text)
       ? this.#undoingFailure(sql, step)
       : step();
     const after = this.#counters();
@@ -195,6 +197,15 @@ export class LocalSqlite {
       changes,
       last_insert_rowid: toJson(this.#rowid),
     };
+  }
+
+  /**
+   * A full-text index writes its pending rows at a savepoint's start and end, which overwrites SQLite's counters. SQLite
+   * itself undoes a failed write to a virtual table.
+   */
+  #allowsSavepoint(sql: string): boolean {
+    if (rowsOf(this.#db, VIRTUAL_TABLE).length === 0) return true;
+    return !callsCounter(sql) && !explainIn(this.#db)({ sql })?.some(({ opcode }) => opcode === "VUpdate");
   }
 
   /** Runs a write in a savepoint, because SQLite does not undo it after every error. */

@@ -94,7 +94,7 @@ interface Parts {
 
 /**
  * Splits a statement into parts. Returns undefined if the rows cannot be separated. It also returns undefined
- * if a row contains a subquery, because the subquery could see rows from an earlier part.
+ * if a row contains a subquery, which could see rows from an earlier part, or if each part would repeat a SELECT.
  */
 function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   const builder = new PartBuilder(sql);
@@ -116,7 +116,7 @@ function partsOf(sql: string, hasRows: boolean): Parts | undefined {
     } else if (chunk === ")") {
       depth--;
       if (depth === 0 && isAtRow) rows.push(builder.cut(at + 1));
-    } else if (isAtRow && /^select$/i.test(chunk)) return undefined;
+    } else if ((isAtRow || (hasRows && depth === 0)) && /^select$/i.test(chunk)) return undefined;
     else if (depth === 0 && chunk !== ",") {
       if (isAtRow && !/^(?:on|returning)$/i.test(chunk)) return undefined;
       if (isAtRow) break;

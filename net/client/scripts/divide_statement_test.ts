@@ -64,6 +64,7 @@ Deno.test("divideStatement() does not split a statement whose meaning would chan
   for (
     const sql of [
       `INSERT INTO t VALUES (${long}), (2) UNION ALL SELECT 3`,
+      `INSERT INTO t SELECT 3 UNION ALL VALUES (${long}), (2)`,
       `INSERT INTO t VALUES (${long}), ((SELECT count(*) FROM t))`,
       `INSERT INTO t SELECT * FROM (VALUES (${long}), (2))`,
       `UPDATE t SET a = ${long} WHERE b IN (VALUES (1), (2))`,

@@ -137,7 +137,7 @@ export interface QueryJob extends Spilling {
   readonly kind: "query";
   readonly lane: ReadLane;
   /** See `WaitingRead`. */
-  readonly flow: string;
+  readonly flow: object;
   readonly share: Share;
   /** The estimated CPU time of a long query. If it is undefined, a long query must run alone. */
   readonly expectedMs: Milliseconds | undefined;

@@ -14,7 +14,7 @@ const MESSAGE_MS_MAX = 10;
 export interface WaitingRead {
   readonly lane: ReadLane;
   /** Identifies the queries of one database that may use the same executors. */
-  readonly flow: string;
+  readonly flow: object;
   readonly job: Statement;
   readonly view: { readonly database: { readonly groupId: GroupId } };
 }
@@ -28,7 +28,7 @@ export type Fits<T> = (read: T) => boolean;
  */
 export class ReadQueue<T extends WaitingRead> {
   /** Each lane's flows, in the order of their next turns. No flow is empty. */
-  readonly #flows: Record<ReadLane, Map<string, T[]>> = {
+  readonly #flows: Record<ReadLane, Map<object, T[]>> = {
     short: new Map(),
     unknown: new Map(),
     long: new Map(),

@@ -8,8 +8,8 @@ const DATABASES = { a: { groupId: 0 }, b: { groupId: 0 }, c: { groupId: 0 }, z: 
 
 /** The name's first letter is the query's database and flow. */
 function read(name: string, lane: ReadLane = "short", sql = ""): Read {
-  const flow = name[0] as keyof typeof DATABASES;
-  return { name, lane, flow, job: { sql, parameters: [] }, view: { database: DATABASES[flow] } };
+  const flow = DATABASES[name[0] as keyof typeof DATABASES];
+  return { name, lane, flow, job: { sql, parameters: [] }, view: { database: flow } };
 }
 
 function queueOf(names: string, lane?: ReadLane, sql?: string): ReadQueue<Read> {
@@ -34,7 +34,7 @@ Deno.test("ReadQueue serves its flows in turn, and each flow in order", () => {
 
 Deno.test("ReadQueue keeps the turn of a flow that may not run", () => {
   const queue = queueOf("a1 b1 b2 c1");
-  const taken = queue.take("short", 2, ({ flow }) => flow !== "a", () => 0).map(({ name }) => name);
+  const taken = queue.take("short", 2, ({ flow }) => flow !== DATABASES.a, () => 0).map(({ name }) => name);
   deepStrictEqual([taken, take(queue)], [["b1", "c1"], "a1 b2"]);
 });
 

@@ -62,6 +62,7 @@ export class ReaderPool {
   readonly #homes = new WeakMap<Database, ExecutorSlot>();
   /** The CPU time of each database's latest query of unknown cost, which is the best guess for its next one. */
   readonly #unknownMs = new WeakMap<Database, Milliseconds>();
+  readonly #flows = new WeakMap<Database, Record<string, object>>();
   #turnCount = 0;
   #isDispatchDue = false;
   #isGathering = false;
@@ -120,7 +121,7 @@ export class ReaderPool {
       this.#waiting.push({
         kind: "query",
         lane: this.holders.laneOf(view.database, query.sql, lane),
-        flow: `${view.database.groupId} ${view.database.id} ${variety}`,
+        flow: this.#flowOf(view.database, variety),
         share,
         expectedMs,
         job,
@@ -135,6 +136,10 @@ export class ReaderPool {
       });
       this.#dispatchSoon();
     });
+  }
+
+  #flowOf(database: Database, variety: string): object {
+    return this.#flows.getOrInsertComputed(database, () => ({}))[variety] ??= {};
   }
 
   /** Frees a place in a full queue, at the expense of a database with a longer backlog. */

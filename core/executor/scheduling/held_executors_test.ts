@@ -28,6 +28,8 @@ Deno.test("a share leaves as many executors as it holds, up to eight, but always
     held([own, running(query("a"))], [others, IN_TRANSACTION]).allows(query("a"));
   deepStrictEqual([allows(9, 0), allows(10, 0), allows(3, 11), allows(3, 12)], [true, false, true, false]);
   deepStrictEqual([allows(0, 18), allows(1, 16)], [true, false]);
+  const writing = { ...running(query("a")), jobs: [{ kind: "writer" }] };
+  deepStrictEqual(held([17, running(query("b"))], [1, writing]).allows(query("a")), true);
 });
 
 Deno.test("a full share blocks neither the database's other shares nor walraft's own work", () => {
@@ -47,8 +49,9 @@ Deno.test("after a recent slow query, its database's next one leaves two running
       allows(query("a"), { ...recent, isSlow: false, hasUsedCpu: true }),
       allows(query("a", "slow", "unknown"), recent, demoted),
       allows(query("a"), recent, [1, { ...IN_TRANSACTION, isSlow: true }]),
+      allows(query("a"), recent, [1, IN_TRANSACTION], [1, { ...IDLE, isReady: false }]),
     ],
-    [false, false, false, false],
+    [false, false, false, false, false],
   );
   deepStrictEqual(
     [

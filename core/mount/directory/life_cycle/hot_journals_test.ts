@@ -18,6 +18,7 @@ import {
   TABLE,
   UNFINISHED,
 } from "../../../../tests/support/sqlite_snapshots.ts";
+import { JOURNAL_MAGIC } from "../../sqlite_format/journal_format.ts";
 
 function randomCrash(random: SeededRandom): Snapshot {
   const settings = `PRAGMA page_size = ${random.pick([512, 1_024, 4_096])};
@@ -148,4 +149,39 @@ Deno.test("an earlier release's journal is rolled back only after a crash, at th
     const [, kept] = /^Rolled back .* The former files are in .*(\.walraft\/set-aside\/\S+)\n$/.exec(a.log)!;
     ok(isAt(a, hot, `${kept}/app.db`) && isAt(a, hot, `${kept}/app.db-journal`));
     strictEqual(files.guard.beforeLock(files.file("app.db")), undefined);
+  }));
+
+Deno.test("a first transaction is rolled back without a copy, unless its file is encrypted or has a super-journal", () =>
+  withMachines(async (a, b) => {
+    const first = snapshotsAfter([`PRAGMA cache_size = 1; BEGIN; ${TABLE}`])[0]!;
+    const hot = snapshotsAfter([TABLE + UNFINISHED])[0]!;
+    const files = await a.mount();
+    const name = Uint8Array.of(0, 0, 0, 0, 47, 0, 0, 0, 1, 0, 0, 0, 47, ...JOURNAL_MAGIC);
+    await files.put("attached/app.db", hot["app.db"]!);
+    files.guard.noteLocks(files.file("attached/app.db"), { isLocked: true, isReserved: true });
+    await files.put("attached/app.db-journal", Buffer.concat([hot["app.db-journal"]!, name]));
+    // The sync of its last database commits such a transaction.
+    await files.write("attached/app.db", 0, hot["app.db"]!);
+    await files.guard.sync({ file: files.file("attached/app.db"), thread: 1, isFirst: false });
+    await putAsSqlite(files, first, "first/");
+    await putAsSqlite(files, { ...first, "app.db": new Uint8Array(4_096).fill(1) }, "encrypted/");
+    await putAsSqlite(files, { ...hot, "app.db": hot["app.db"]!.slice().fill(0, 0, 100) }, "zeroed/");
+    await a.stop();
+    await b.mount();
+    match(b.log, /^Rolled back an unfinished transaction in first\/app.db, which was never acknowledged\n$/);
+    deepStrictEqual([b.disk.status("first/app.db")!.size, b.kept], [0, {}]);
+  }));
+
+Deno.test("an earlier release's journal is not applied to a database that has since been replaced", () =>
+  withMachines(async (a) => {
+    const [committed, hot] = snapshotsAfter([TABLE, UNFINISHED]);
+    await putSnapshot(await a.mount(), hot!);
+    await a.directory.flush();
+    await a.crash();
+    a.hideJournalMarks();
+    const files = await a.mount();
+    await files.put("app.db", committed!["app.db"]!);
+    await files.guard.beforeLock(files.file("app.db"));
+    ok(a.disk.status("app.db-journal"));
+    strictEqual(a.log, "");
   }));

@@ -140,6 +140,29 @@ Deno.test("only an insert reports a rowid of 0", async () => {
   deepStrictEqual(results, [null, "0", "0", "0", null, null]);
 });
 
+Deno.test("a native driver keeps its previous rowid after an insert that assigns none", async () => {
+  await using app = await start();
+  await app.run([
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, a)",
+    "CREATE TABLE links (a PRIMARY KEY) WITHOUT ROWID",
+  ]);
+  const inserts = [
+    ["INSERT INTO t (id) VALUES (0)", "0"],
+    ["REPLACE INTO t (id) VALUES (?)", "0", { type: "integer", value: "0" }],
+    ["INSERT OR IGNORE INTO t (id) VALUES (0)", null],
+    ["INSERT INTO t (id) VALUES (0) ON CONFLICT DO UPDATE SET a = 1", null],
+    ["INSERT INTO links VALUES (10)", null],
+  ] as const;
+  for (const [sql, rowid, ...args] of inserts) {
+    const { body } = await app.send({
+      target: `${BASE}v3/pipeline`,
+      body: JSON.stringify({ requests: [{ type: "execute", stmt: { sql, args } }, { type: "close" }] }),
+      headers: { "x-libsql-client-version": "libsql-remote-0.9.0" },
+    });
+    equal(body.results[0].response.result.last_insert_rowid, rowid, sql);
+  }
+});
+
 Deno.test("plain text is accepted only on libSQL's routes, and never from a web page", async () => {
   await using app = await start();
   const statusOf = async (path: string, body: object, more = {}): Promise<number> => {

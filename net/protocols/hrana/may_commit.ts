@@ -1,3 +1,5 @@
+import type { SqlParameters } from "../../../core/sql/values.ts";
+import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
@@ -105,4 +107,13 @@ export function isInsert({ keyword, text }: StatementText): boolean {
   const isVerb = /^(?:INTO|UPDATE|DELETE|SELECT|VALUES)$/i;
   return tokensOf(text).find((token) => token.depth === 0 && isVerb.test(token.text))?.text.toUpperCase() ===
     "INTO";
+}
+
+const isUpsert = hasKeywords("do", "update");
+
+/** Whether an insert that changed rows may have assigned the rowid 0. An upsert may have only updated them. */
+export function mayInsertZero({ text }: StatementText, parameters: SqlParameters): boolean {
+  if (isUpsert(text)) return false;
+  return Object.values(parameters).some((value) => value === 0 || value === 0n) ||
+    tokensOf(text).some((token) => token.text === "0");
 }

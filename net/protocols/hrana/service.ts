@@ -478,7 +478,8 @@ export class HranaService {
       })
       : new Session(node, database, options);
     const cursors = new RowCursors({ node, responses, signal: NEVER, clock: this.#clock });
-    return new Stream(session, client, this.memory, cursors, errorStyleOf(compatibility, database));
+    const styled = errorStyleOf(compatibility, database);
+    return new Stream(session, client, this.memory, cursors, styled, native !== undefined);
   }
 }
 

@@ -17,7 +17,15 @@ import { mayShareTemporary, mentionsTemporary } from "../../../core/sql_text/tem
 import type { StyleError } from "./error_styles.ts";
 import { BAD_REQUESTS, followsCanceled, type HranaError, toHranaError } from "./errors.ts";
 import { GuardedSession } from "./guarded_session.ts";
-import { endsTransaction, isInsert, isQuery, mayOutlastStream, sqlOf, type TextOrId } from "./may_commit.ts";
+import {
+  endsTransaction,
+  isInsert,
+  isQuery,
+  mayInsertZero,
+  mayOutlastStream,
+  sqlOf,
+  type TextOrId,
+} from "./may_commit.ts";
 import { clientStatementsOf } from "./select_call.ts";
 import { rollbackError } from "./lost_streams.ts";
 import { encodeState, STATE_LENGTH_MAX, type StreamState } from "./stream_state.ts";
@@ -39,6 +47,8 @@ export class Stream {
   readonly #session: Session;
   readonly #client: { user?: Principal["user"] };
   readonly #styled: StyleError;
+  /** Such a driver keeps its last rowid across streams. As in SQLite, an insert that assigns none must not reset it. */
+  readonly #isNative: boolean;
   readonly #pending: PendingResponses;
   readonly #storedSql: StoredSql;
   readonly #cursors: RowCursors;
@@ -91,7 +101,9 @@ export class Stream {
     memory: ClientMemory,
     cursors: RowCursors,
     styled: StyleError,
+    isNative: boolean,
   ) {
+    this.#isNative = isNative;
     this.#styled = styled;
     this.#session = session;
     this.#client = client;
@@ -444,9 +456,10 @@ export class Stream {
         const rejection = statement.kind === "read" ? this.#pending.queryRejection(bytes) : undefined;
         if (rejection !== undefined) throw rejection;
         this.responseBytes = bytes;
-        return fields.outcome?.lastInsertRowid === 0 && isInsert(statement)
-          ? { ...fields, isInsert: true }
-          : fields;
+        if (fields.outcome?.lastInsertRowid !== 0 || !isInsert(statement)) return fields;
+        const isReported = !this.#isNative ||
+          (fields.outcome.changes > 0 && mayInsertZero(statement, parameters));
+        return isReported ? { ...fields, isInsert: true } : fields;
       },
     );
   }

@@ -9,6 +9,7 @@ import { encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import { mountCalls } from "../../core/node/mount_calls.ts";
 import { emptyDatabasePage } from "../../core/pages/database_header.ts";
 import { addMark } from "../../core/pages/external_mark.ts";
+import type { Mounts } from "../../core/service/mounts.ts";
 import { encodeMessage } from "../../net/common/mount_messages.ts";
 import { TRANSIENT_TABLES } from "../../net/common/transient_tables.ts";
 import { MountRoutes } from "../../net/protocols/mount/mount_routes.ts";
@@ -42,11 +43,16 @@ const DIRECTORY_CALLS: typeof CALLS = {
 const ACCESS = { path: "/srv/data.db", mode: 0o640, uid: 1000, gid: 100 };
 const ACCESS_CALLS: typeof CALLS = { access: [{ ...OWNED, access: ACCESS }, ACCESS] };
 
-async function exchange(method: string, body: Uint8Array, type = "application/vnd.walraft.mount") {
+async function exchange(
+  method: string,
+  body: Uint8Array,
+  type = "application/vnd.walraft.mount",
+  result?: unknown,
+) {
   const peerCalls: string[] = [];
   const atLeader = (name: string, fields: never, timeoutMs: number): unknown => {
     peerCalls.push(`${name} ${encodeRequest(fields, timeoutMs, true).toHex()}`);
-    return (CALLS[method] ?? DIRECTORY_CALLS[method] ?? ACCESS_CALLS[method])![1];
+    return result ?? (CALLS[method] ?? DIRECTORY_CALLS[method] ?? ACCESS_CALLS[method])![1];
   };
   const calls = mountCalls(
     { calls: { atLeader }, ticker: { watch() {} }, options: { clock: { nowMs: () => 0 } } } as never,
@@ -112,6 +118,20 @@ Deno.test("the report of unprotected databases matches v15/mount_report.json", a
   for (const wrong of ["a.db", [1], ["x".repeat(5_000)], Array(11).fill("a.db")]) {
     equal((await renew(wrong)).status, 400);
   }
+});
+
+Deno.test("a lease that follows an expired one matches v16/mount_lease.json", async () => {
+  const granted: Awaited<ReturnType<Mounts["acquireMount"]>> = {
+    owner: OWNED.owner,
+    leaseMs: 10_000,
+    followsExpiry: true,
+  };
+  const body = encodeMessage({ ...directoryRequest("web1"), timeoutMs: 900 })[0]!;
+  const { response } = await exchange("acquire-directory", body, undefined, granted);
+  deepEqual(
+    { response },
+    JSON.parse(Deno.readTextFileSync(new URL("v16/mount_lease.json", import.meta.url))),
+  );
 });
 
 Deno.test("a malformed mount call is rejected", async () => {

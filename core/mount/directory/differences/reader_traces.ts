@@ -12,7 +12,15 @@ import type { LocalStatus } from "../ports.ts";
 import { CommittedView } from "../standby/committed_view.ts";
 import { CHUNK_BYTES, type Path, typeOf } from "../stored_format.ts";
 import { Turns } from "../turns.ts";
-import { databaseOf, hasBegun, isDatabase, partsOf, startOf } from "../unnamed/sqlite_files.ts";
+import {
+  databaseOf,
+  hasBegun,
+  isDatabase,
+  isWal,
+  journalStateOf,
+  partsOf,
+  startOf,
+} from "../unnamed/sqlite_files.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 import type { Comparison } from "./comparison.ts";
 
@@ -84,10 +92,15 @@ async function committedHashes(
 ): Promise<[LocalStatus, ChunkHashes] | undefined> {
   const entry = copy.byPath.get(database);
   if (entry?.type !== "file" || entry.hashes === undefined) return undefined;
+  // An ordinary file's name can also end like a side file's. A database is empty until its first commit.
+  const { disk } = copy;
+  const mayBeSqlite = isDatabase(disk, database) || disk.status(database)?.size === 0 ||
+    isWal(disk, `${database}-wal`) || journalStateOf(disk, `${database}-journal`) === "hot";
+  if (!mayBeSqlite) return undefined;
   const view = new CommittedView(database, copy, turns);
   await view.update();
   if (view.unreadable !== undefined) return undefined;
-  using file = copy.disk.open(database, "read");
+  using file = disk.open(database, "read");
   const [status, hashes, { overlay }] = [file.status(), entry.hashes.copy(), view];
   if (overlay === undefined) return [status, hashes];
   const { offsets, pageSize, pageCount } = overlay;

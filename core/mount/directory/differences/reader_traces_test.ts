@@ -84,6 +84,9 @@ Deno.test("anything that a reader cannot have done remains an edit", async () =>
     ({ unmounted }) => unmounted.put("app.db-wal", new Uint8Array(100)),
     ({ unmounted }) => unmounted.remove("app.db"),
     ({ unmounted }) => unmounted.remove("text-shm"),
+    ({ unmounted }) => unmounted.write("text-journal", 1_000, Uint8Array.of(2)),
+    ({ unmounted }) => unmounted.remove("text-journal"),
+    ({ unmounted }) => unmounted.truncate("text", 1_000),
     async (machine) => {
       await runSqlite(machine, "", "SELECT * FROM t");
       await machine.unmounted.change("app.db", { mode: 0o100640 });
@@ -92,6 +95,7 @@ Deno.test("anything that a reader cannot have done remains an edit", async () =>
   await withMachines(async (machine) => {
     await putSnapshot(machine.unmounted, snapshotsAfter([SCRIPTS.wal])[0]!);
     for (const name of ["text", "text-shm"]) await machine.unmounted.put(name, "text");
+    await machine.unmounted.put("text-journal", Uint8Array.of(...new Uint8Array(1_000), 1));
     await machine.upload();
     for (const [at, edit] of edits.entries()) {
       await edit(machine);

@@ -210,6 +210,19 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     strictEqual(await application.run(`COMMIT; ${insertRows(5)}; ${COUNT}`), "10");
   },
 
+  async "a start does not wait for itself, although a link or a CA file leads into the directory"(site) {
+    const top = site.cluster.directory;
+    await script(top, "mkdir -p own/real; ln -s $PWD/own/real own/link; touch own/real/ca.pem");
+    for (const name of ["link", "link/app.db"]) {
+      const mistaken = site.start("", { directory: "own", args: [`--replicate=${name}=linked`] });
+      strictEqual(await mistaken.ended, 1);
+      match(mistaken.log, /is a symbolic link/);
+    }
+    await script(top, "rm own/link");
+    const env = { DENO_CERT: `${top}/own/real/ca.pem` };
+    await site.own("", { directory: "own", args: ["--import"], env });
+  },
+
   async "a stored journal keeps its bytes, and a read-only application starts after a takeover"(site) {
     const directory = await fill(site, ["delete"]);
     const owner = await site.own("a");

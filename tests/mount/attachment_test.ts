@@ -190,6 +190,24 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await rejects(early.run(COUNT), /unable to open/);
   },
 
+  async "a connection from before the start fails through any name of a hard-linked database"(site) {
+    const names = ["wal-1", "wal-2", "wal-3", "wal-4"];
+    const directory = await fill(site, names);
+    const linker = await site.own("a");
+    // The mount finds some of these names first, in any order of the walk.
+    await script(directory, "ln wal-1 a; ln wal-2 z; mkdir b y; ln wal-3* b; ln wal-4* y");
+    await linker.stop();
+    const early = names.map((name) => site.use(new ShellConnection(`${directory}/${name}`)));
+    for (const connection of early) await connection.run(COUNT);
+    await site.own("a");
+    for (const [at, name] of names.entries()) {
+      const application = site.use(new ShellConnection(`${directory}/${name}`));
+      await application.run(insertRows(50));
+      await rejects(early[at]!.run(COUNT), /unable to open/, name);
+      strictEqual(await application.run(COUNT), "100", name);
+    }
+  },
+
   async "a connection whose WAL transaction outlasts the owner fails, although it needs no more locks"(site) {
     await fill(site, ["wal"]);
     const owner = await site.own("a");

@@ -39,6 +39,8 @@ export class EarlyConnections implements EarlyUsers, AsyncDisposable {
   readonly #closed = new AbortController();
   readonly #turns: Turns;
   readonly #databases: EarlyDatabase[] = [];
+  /** By identity. Each name of a database has its own WAL, but hard links must not wait for each other's locks. */
+  readonly #files = new Map<string | undefined, Descriptor>();
   /** The locks of the running transactions, as of the last attempt. */
   #awaited: readonly HeldLock[] = [];
 
@@ -74,25 +76,30 @@ export class EarlyConnections implements EarlyUsers, AsyncDisposable {
     this.#closed.abort();
     await this.idle.catch(() => {});
     using _disk = this.#disk;
-    using databases = new DisposableStack();
-    for (const database of this.#databases) databases.use(database);
+    using files = new DisposableStack();
+    for (const file of this.#files.values()) files.use(file);
     await this.retireReplaced();
   }
 
   async #find(root: Descriptor, record: MountRecord): Promise<void> {
     const copy = new WorkingCopy(this.#disk, new Exclusions(record));
-    const found = new Set<string>();
     for (const [path, status] of copy.walk(TOP, (path, status) => copy.isExcluded(path, status))) {
       await this.#turns.step();
-      if (found.has(status.identity) || !this.#mayBeOpen(root, path, status)) continue;
-      found.add(status.identity);
+      if (!this.#mayBeOpen(root, path, status)) continue;
       try {
-        this.#databases.push(new EarlyDatabase(path, this.#disk));
+        this.#databases.push(new EarlyDatabase(path, this.#disk, (path) => this.#open(path)));
       } catch (error) {
         // The file is a running program, was just deleted, or cannot be changed by the mount either.
         if (!UNWRITABLE.some((errno) => hasErrno(error, errno))) throw error;
       }
     }
+  }
+
+  #open(path: Path): Descriptor {
+    const identity = this.#disk.status(path)?.identity;
+    const file = this.#files.get(identity) ?? this.#disk.openDescriptor(path, "write");
+    this.#files.set(identity, file);
+    return file;
   }
 
   /** Without the right to take a lease, as on another user's file in most containers, any database may be open. */

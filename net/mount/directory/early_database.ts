@@ -23,9 +23,10 @@ const COPY = `${PRIVATE}/copying`;
 /** Unlike an empty file, these bytes do not make SQLite delete the journal and the WAL at the database's path. */
 const INVALID_HEADER = new Uint8Array(HEADER_BYTES).fill(0xff);
 
-/** A file that another process may have opened as a database before the directory was covered. */
-export class EarlyDatabase implements Disposable {
+/** The name of a file that another process may have opened as a database before the directory was covered. */
+export class EarlyDatabase {
   readonly #disk: LocalDisk;
+  readonly #open: (path: Path) => Descriptor;
   readonly #file: Descriptor;
   readonly #inode: bigint;
   #index: { readonly file: Descriptor; readonly inode: bigint } | undefined;
@@ -34,9 +35,11 @@ export class EarlyDatabase implements Disposable {
   /** Whether it is certainly a database, so that its content may be invalidated. */
   #isDatabase = false;
 
-  constructor(readonly path: Path, disk: LocalDisk) {
+  /** @param open returns a descriptor for writing, which its caller must not close */
+  constructor(readonly path: Path, disk: LocalDisk, open: (path: Path) => Descriptor) {
     this.#disk = disk;
-    this.#file = disk.openDescriptor(path, "write");
+    this.#open = open;
+    this.#file = open(path);
     this.#inode = this.#file.status().inode;
   }
 
@@ -93,11 +96,6 @@ export class EarlyDatabase implements Disposable {
     if (file.status().links === 0) file.writeAt(INVALID_HEADER, 0);
   }
 
-  [Symbol.dispose](): void {
-    this.#file.close();
-    this.#index?.file.close();
-  }
-
   /** A process loses its lock on the database if it closes another descriptor for it, but its connection continues. */
   get #isIndexOpen(): boolean {
     if (!this.#exists("-shm")) return false;
@@ -114,7 +112,7 @@ export class EarlyDatabase implements Disposable {
   /** The write lock comes first, because a writer may need another read lock. */
   #lockIndex(): HeldLock | "retry" | undefined {
     if (this.#index === undefined && this.#exists("-shm")) {
-      const file = this.#disk.openDescriptor(`${this.path}-shm`, "write");
+      const file = this.#open(`${this.path}-shm`);
       this.#index = { file, inode: file.status().inode };
     }
     const index = this.#index?.file;

@@ -242,12 +242,14 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
   },
 
   async "a stored journal keeps its bytes, and a read-only application starts after a takeover"(site) {
-    const directory = await fill(site, ["delete"]);
+    const directory = await fill(site, ["delete", "delete-nolock"]);
     const owner = await site.own("a");
     const standby = site.start("b");
     await standby.logged(/Waiting as a standby/);
-    const writer = site.use(new ShellConnection(`${directory}/delete`));
-    await writer.run("PRAGMA cache_size = 2; BEGIN; UPDATE t SET x = zeroblob(1999)");
+    for (const path of [`${directory}/delete`, `file:${directory}/delete-nolock?nolock=1`]) {
+      const writer = site.use(new ShellConnection(path));
+      await writer.run("PRAGMA cache_size = 2; BEGIN; UPDATE t SET x = zeroblob(1999)");
+    }
     const sums = await script(
       directory,
       "mkdir upload; cp delete* upload; sync upload/*; sha256sum upload/*",
@@ -256,7 +258,7 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await standby.logged(/Mounted/);
     const read = (path: string) =>
       sqlite(`file:${standby.directory}/${path}?mode=ro`, "SELECT sum(length(x)) FROM t");
-    strictEqual(await read("delete"), "100000");
+    for (const name of ["delete", "delete-nolock"]) strictEqual(await read(name), "100000");
     await rejects(read("upload/delete"), /readonly/);
     strictEqual(await script(standby.directory, "sha256sum upload/*"), sums);
     doesNotMatch(standby.log, /Warning|upload/);

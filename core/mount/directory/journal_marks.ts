@@ -8,10 +8,11 @@ import { databaseOf } from "./unnamed/sqlite_files.ts";
 
 /**
  * - `sqlite`: it was written under SQLite's write lock on the database, and is followed by that database's inode.
+ * - `lockless`: SQLite wrote it without POSIX locks, as with `nolock=1`. The inode follows too.
  * - `unsure`: an owner that left no mark ended without stopping cleanly. The inode follows too.
  * - `stored`: anything else.
  */
-export type JournalMark = "sqlite" | "unsure" | "stored";
+export type JournalMark = "sqlite" | "lockless" | "unsure" | "stored";
 
 export class JournalMarks {
   readonly #byPath: ReadonlyMap<Path, Entry>;
@@ -45,7 +46,9 @@ export class JournalMarks {
   /** Returns undefined if a stored target has no mark. A mark ends when its database is replaced. */
   markIn(path: Path, target: string): JournalMark | undefined {
     if (target === "") return undefined;
-    return (["sqlite", "unsure"] as const).find((mark) => target === this.#targetFor(path, mark)) ?? "stored";
+    return (["sqlite", "lockless", "unsure"] as const).find((mark) =>
+      target === this.#targetFor(path, mark)
+    ) ?? "stored";
   }
 
   #targetFor(path: Path, mark: JournalMark): string {

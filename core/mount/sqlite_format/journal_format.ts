@@ -26,6 +26,11 @@ export function hasJournalMagic(bytes: Uint8Array): boolean {
   return JOURNAL_MAGIC.every((byte, at) => byte === bytes[at]);
 }
 
+/** Returns the offset of the first record. It needs no magic, which SQLite writes only when it syncs the journal. */
+export function firstRecordAt(header: Uint8Array): number {
+  return uint32At(header, Header.sectorSize);
+}
+
 /** Returns undefined unless SQLite would roll the journal back. */
 export function journalHeaderOf(journal: ReadableFile): JournalHeader | undefined {
   const header = bytesAt(journal, 0, JOURNAL_HEADER_BYTES);

@@ -59,7 +59,8 @@ export class HotJournals {
   async rollBackOwn(): Promise<void> {
     const { copy: { journalMarks } } = this.#state;
     for (const path of this.leftOver) {
-      if (journalMarks.markOf(path) === "sqlite") await this.#rollBack(path, false);
+      const mark = journalMarks.markOf(path);
+      if (mark === "sqlite" || mark === "lockless") await this.#rollBack(path, false);
     }
   }
 

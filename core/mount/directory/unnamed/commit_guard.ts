@@ -10,6 +10,7 @@ import type { TrackedTree } from "../owner/tracked_tree.ts";
 import type { DirectoryPorts } from "../ports.ts";
 import type { Path } from "../stored_format.ts";
 import type { WorkingCopy } from "../working_copy.ts";
+import { LocklessWriters } from "./lockless_writers.ts";
 import { isRolledBack } from "./rollback_check.ts";
 import { SqliteConnections } from "./sqlite_connections.ts";
 import { databaseOf, isInWalMode, isSuperJournal, isWal, journalStateOf, startOf } from "./sqlite_files.ts";
@@ -33,6 +34,7 @@ export class CommitGuard implements ChangeGuard {
   readonly #tree: TrackedTree;
   readonly #copy: WorkingCopy;
   readonly #connections: SqliteConnections;
+  readonly #lockless: LocklessWriters;
   readonly #hotJournals: HotJournals;
   readonly #wals: WalGuard;
   readonly #superJournals: SuperJournals;
@@ -49,6 +51,7 @@ export class CommitGuard implements ChangeGuard {
     this.#tree = tree;
     this.#copy = tree.copy;
     this.#connections = new SqliteConnections(tree.copy);
+    this.#lockless = new LocklessWriters(tree.copy);
     this.unprotected = new UnprotectedCommits(ports);
     this.#wals = new WalGuard({
       tracker,
@@ -83,14 +86,16 @@ export class CommitGuard implements ChangeGuard {
       return this.#wals.write(file, entry, call, work);
     }
     if (path.endsWith("-journal")) {
-      this.#copy.journalMarks.set(path, this.#connections.isWriting(path) ? "sqlite" : "stored");
+      const mark = this.#connections.isWriting(path) ? "sqlite" : this.#lockless.markFor(entry, file, call);
+      this.#copy.journalMarks.set(path, mark);
       return at < JOURNAL_MAGIC.length && this.#endsTransaction(path)
         ? this.#overwriteJournal(file, entry, at + length, forceWrite)
         : this.#superJournals.writeJournal(entry, call, write);
     }
     this.#connections.noteChange(file);
     // Another program is overwriting the database, so its journal no longer belongs to it.
-    if (!this.#connections.isLocked(file) && this.#copy.journalMarks.set(`${path}-journal`, "stored")) {
+    const isSqlite = this.#connections.isLocked(file) || this.#lockless.mayWrite(path, file);
+    if (!isSqlite && this.#copy.journalMarks.set(`${path}-journal`, "stored")) {
       this.#tracker.touch(`${path}-journal`);
     }
     this.#superJournals.noteDatabaseChange(path, file.handle);

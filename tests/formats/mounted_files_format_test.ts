@@ -1,12 +1,14 @@
 /** Golden files for the database of `--files`, and for the manifest in a mount's directory. */
 import { deepEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { JournalMarks } from "../../core/mount/directory/journal_marks.ts";
 import { type DirectoryMachine, withMachines } from "../support/directory_machine.ts";
 
 const DUMP = new URL("v13/mounted_files.sql", import.meta.url);
 const MANIFEST = new URL("v13/manifest-1.json", import.meta.url);
 const HASHED = new URL("v14/mounted_files.json", import.meta.url);
 const JOURNALS = new URL("v16/mounted_journals.json", import.meta.url);
+const MARKS = new URL("v16/journal_marks.json", import.meta.url);
 const MANIFEST_PATH = ".walraft/manifest-1.json";
 
 async function writeSample({ unmounted: files }: DirectoryMachine) {
@@ -91,3 +93,17 @@ Deno.test("the marks of journals and a clean stop's digests match v16/mounted_jo
     const { committed } = JSON.parse(machine.disk.text(MANIFEST_PATH));
     deepEqual({ rows, committed }, JSON.parse(Deno.readTextFileSync(JOURNALS)));
   }));
+
+Deno.test("every mark of a journal matches v16/journal_marks.json, and can be read back", () => {
+  const golden: Record<string, string> = JSON.parse(Deno.readTextFileSync(MARKS));
+  const marks = new JournalMarks(
+    new Map([["app.db", { inode: 7 }], ["app.db-journal", { inode: 8 }]]) as never,
+  );
+  for (const mark of ["sqlite", "lockless", "unsure", "stored"] as const) {
+    marks.set("app.db-journal", mark);
+    deepEqual([marks.targetOf("app.db-journal"), marks.markIn("app.db-journal", golden[mark]!)], [
+      golden[mark],
+      mark,
+    ]);
+  }
+});

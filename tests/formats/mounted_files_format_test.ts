@@ -2,6 +2,7 @@
 import { deepEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { JournalMarks } from "../../core/mount/directory/journal_marks.ts";
+import { emptyDatabasePage } from "../../core/pages/database_header.ts";
 import { type DirectoryMachine, withMachines } from "../support/directory_machine.ts";
 
 const DUMP = new URL("v13/mounted_files.sql", import.meta.url);
@@ -82,7 +83,7 @@ Deno.test("the marks of journals and a clean stop's digests match v16/mounted_jo
   withMachines(async (machine, _, { client }) => {
     const files = await machine.mount();
     for (const name of ["live", "stored"]) {
-      await files.put(name, "database");
+      await files.put(name, emptyDatabasePage(512));
       files.guard.noteLocks(files.file(name), { isLocked: name === "live", isReserved: true });
       await files.put(`${name}-journal`, new Uint8Array(28));
     }

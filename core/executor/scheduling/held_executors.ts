@@ -48,6 +48,8 @@ export class HeldExecutors {
     const isGrowing = share !== "fast" && lane !== "short" &&
       own.some(({ isRecent, isSlow }) => isRecent && isSlow);
     if (isGrowing && !this.#hasSpare(lane)) return false;
+    // Most new queries are cheap, so one slow query must not block them, however many executors others hold.
+    if (lane === "unknown" && own.length === 1) return true;
     return this.#freeCount > Math.min(own.length, LEFT_MAX);
   }
 

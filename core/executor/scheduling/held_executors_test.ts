@@ -32,6 +32,12 @@ Deno.test("a share leaves as many executors as it holds, up to eight, but always
   deepStrictEqual(held([17, running(query("b"))], [1, writing]).allows(query("a")), true);
 });
 
+Deno.test("other databases' transactions do not make a new query wait for its database's only slow one", () => {
+  const allows = (own: number): boolean =>
+    held([own, running(query("a"))], [16, IN_TRANSACTION]).allows(query("a", "slow", "unknown"));
+  deepStrictEqual([allows(1), allows(2)], [true, false]);
+});
+
 Deno.test("a full share blocks neither the database's other shares nor walraft's own work", () => {
   const executors = held([10, running(query("a"))], [8, running(query("a", "none"))]);
   const shares = ["slow", "fast", "transaction", "none"] as const;

@@ -50,12 +50,12 @@ Deno.test("WireDatabase with three nodes", async (test) => {
     setTimeout(() => controller.abort(), 50);
     await rejects(given, (error) => isWalraftError(error, "cancelled") && !error.mayHaveCommitted);
     deepStrictEqual(await next, { n: 2 });
+    strictEqual(dialled, 2, "aborting closes the connection, which stops the query");
     await rejects(one.query(ENDLESS, [], { timeoutMs: 100 }), (error) => {
       ok(isWalraftError(error), String(error));
       return /^(statement_)?timeout$/.test(error.code) && !error.mayHaveCommitted;
     });
     deepStrictEqual(await one.first("SELECT 3 AS n"), { n: 3 });
-    strictEqual(dialled, 3, "aborting closes the connection, which stops the query");
     one.close();
   });
 

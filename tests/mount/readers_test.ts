@@ -1,5 +1,5 @@
 /**
- * Readers, backups and idle connections come and go on two machines, while their mounts start, stop, crash and take over.
+ * Readers, backups and idle connections open and close on two machines, while their mounts start, stop, crash and take over.
  * `MOUNT_PROGRAM` names an executable to test instead, and `MOUNT_EVENTS` is the number of starts and stops for each seed.
  */
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";

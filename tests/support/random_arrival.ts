@@ -48,7 +48,7 @@ export interface Conversation {
 
 /**
  * Sends overlapping requests in pieces, and compares what was stored with what was sent.
- * @param stored returns the stored texts in the order of their IDs, which start at 0
+ * @param stored returns the stored texts sorted by ID; IDs start at 0
  */
 export async function checkArrival(
   random: SeededRandom,

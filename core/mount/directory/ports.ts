@@ -22,7 +22,7 @@ export interface DirectoryPorts {
 export interface EarlyUsers {
   /** Resolves when their transactions have ended, and no other can begin. No file was changed for that. */
   readonly idle: Promise<void>;
-  /** Takes their WALs from them for good. Returns whether any file has changed. Call it before the files are used. */
+  /** Permanently detaches their WALs. Returns whether any file has changed. Call it before the files are used. */
   retireWals(): Promise<boolean>;
   /** Call after files were deleted or set aside. */
   retireReplaced(): Promise<void>;

@@ -13,7 +13,7 @@ import {
 
 interface Sibling {
   readonly reads: RememberedReads;
-  /** Who has written since the outcomes were last known to hold. Every change of the writer repeats the reads. */
+  /** The writer since the results were last verified. The reads are repeated whenever the writer changes. */
   writer: "itself" | "other" | undefined;
 }
 

@@ -101,7 +101,7 @@ function sqlErrorOf(message: string, offset: number | undefined, sql: string | u
   return { code: "SQL_INPUT_ERROR", message: `SQL input error: ${reason} (at offset ${offset})` };
 }
 
-/** A position is that of the character after the token. */
+/** The reported position is the character after the token. */
 function parseErrorOf(reason: string, offset: number | undefined, sql: string): string | undefined {
   const token = /^near "(.*)": syntax error$/s.exec(reason)?.[1];
   if (token === undefined && reason !== "incomplete input") return undefined;

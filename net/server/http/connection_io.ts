@@ -61,7 +61,7 @@ export class ConnectionIo {
     return this.#isClosed;
   }
 
-  /** Whether a read is in flight. Its bytes come before those of any other read, so wait for them with `fill`. */
+  /** Whether a read is in flight. It receives the next bytes, so wait for them with `fill`. */
   get isReading(): boolean {
     return this.#reading !== undefined;
   }

@@ -44,12 +44,12 @@ async function moveAndKill(
   }).spawn();
   const errors = command.stderr.text();
   await command.stdout.values({ preventCancel: true }).next();
-  await sleep(delayMs);
-  if (victim === "command") command.kill("SIGKILL");
-  else {
+  // On a fast machine, all moves can finish within the delay, and killing a process that has exited throws.
+  const hasExited = await Promise.race([command.status.then(() => true), sleep(delayMs, false)]);
+  if (victim !== "command") {
     await leader.kill();
     leader.start();
-  }
+  } else if (!hasExited) command.kill("SIGKILL");
   const { success } = await command.status;
   const printed = await errors;
   if (victim === "command") await fleet.ok(to, ...words);

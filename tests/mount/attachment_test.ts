@@ -3,7 +3,7 @@ import { doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/stric
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
 import { type Connection, insertRows, script, ShellConnection, sqlite } from "./connections.ts";
-import { lacksFuse, MountProcess, type MountSettings } from "./mount_process.ts";
+import { lacksFuse, MOUNT_LAUNCHER, MountProcess, type MountSettings } from "./mount_process.ts";
 
 const ignore = await lacksFuse() || APSW_PYTHON === undefined;
 const IS_ROOT = Deno.uid() === 0;
@@ -239,6 +239,36 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await script(top, "rm own/link");
     const env = { DENO_CERT: `${top}/own/real/ca.pem` };
     await site.own("", { directory: "own", args: ["--import"], env });
+  },
+
+  async "a signal that kills a starting mount or a standby leaves the directory uncovered"(site) {
+    // The shell prints 128 plus the number of a signal that kills its child.
+    const launcher = ["sh", "-c", `sh -c 'echo "pid $$"; exec "$@"' sh "$@"; echo "status $?"`, "sh"];
+    const start = (name: string) => site.start(name, { launcher: [...launcher, ...MOUNT_LAUNCHER] });
+    const kill = async (mount: MountProcess, signal: Deno.Signal, status: number) => {
+      Deno.kill(Number((await mount.logged(/pid (\d+)/))[1]), signal);
+      await mount.logged(new RegExp(`status ${status}`));
+      ok(!await isCovered(mount), signal);
+    };
+    const [node] = site.cluster.nodes;
+    node!.pause();
+    try {
+      const starting = start("a");
+      await eventually("the directory is covered", () => isCovered(starting));
+      await kill(starting, "SIGHUP", 129);
+    } finally {
+      node!.resume();
+    }
+    const owner = await site.own("b");
+    const standby = start("a");
+    await standby.logged(/Waiting as a standby/);
+    await kill(standby, "SIGUSR2", 140);
+    strictEqual(await owner.stop("SIGHUP"), 0, owner.log);
+
+    const args = ["--", "sh", "-c", "trap 'exit 7' HUP; echo started; while :; do sleep 0.1; done"];
+    const supervisor = await site.own("b", { args });
+    await supervisor.logged(/^started/m);
+    strictEqual(await supervisor.stop("SIGHUP"), 7, supervisor.log);
   },
 
   async "a stored journal keeps its bytes, and a read-only application starts after a takeover"(site) {

@@ -8,6 +8,8 @@ const SIG_IGN = 1n;
 const SIG_UNBLOCK = 1;
 /** The longest delay of SIGUSR1. */
 const POLL_MS = 250;
+/** Terminals and reload commands send these signals. Only the owner handles them otherwise. */
+const FATAL_SIGNALS = ["SIGHUP", "SIGUSR2"] as const;
 
 /**
  * Receives SIGUSR1 without Deno's handler, which would open the debugger. The handler is `alarm`, which is safe there
@@ -44,6 +46,40 @@ export class QuitSignal {
     const started = await start();
     Deno.removeSignalListener("SIGQUIT", this.#listener);
     return started;
+  }
+}
+
+/**
+ * Delays the signals that would kill the process, so that it can uncover its directory first. Disposing of this object
+ * delivers such a signal again, so the caller sees the same exit status.
+ */
+export class FatalSignals implements Disposable {
+  readonly #listeners = new Map<Signal, () => void>();
+  #received: Signal | undefined;
+
+  /** @param stop makes the process dispose of this object soon */
+  constructor(stop: () => void) {
+    // These signals do not kill a container's first process.
+    for (const signal of Deno.pid === 1 ? [] : FATAL_SIGNALS.filter((each) => !isIgnored(each))) {
+      const listener = (): void => {
+        this.#received ??= signal;
+        stop();
+      };
+      this.#listeners.set(signal, listener);
+      Deno.addSignalListener(signal, listener);
+    }
+  }
+
+  /** Leaves later signals to other handlers. */
+  release(): void {
+    for (const [signal, listener] of this.#listeners) Deno.removeSignalListener(signal, listener);
+    this.#listeners.clear();
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#received === undefined) return;
+    libc.signal(constants.signals[this.#received], null);
+    libc.kill(Deno.pid, constants.signals[this.#received]);
   }
 }
 

@@ -176,7 +176,11 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await application.run("PRAGMA cache_size = 2; BEGIN; UPDATE t SET x = zeroblob(1999)");
     await rejects(early.run(COUNT), /unable to open/);
     await again.logged(/Cannot use delete-journal: the process has not locked its database/);
-    strictEqual(await application.run("ROLLBACK; SELECT sum(length(x)) FROM t"), "100000");
+    // Another process's connection without locks must not let it through either.
+    await site.use(new ShellConnection(`file:${directory}/delete?nolock=1`)).run("SELECT 1");
+    await application.kill();
+    await rejects(early.run(COUNT), /unable to open/);
+    strictEqual(await sqlite(`${directory}/delete`, "SELECT sum(length(x)) FROM t"), "100000");
   },
 
   async "a connection from before the start fails even if its process has lost its lock"(site) {
@@ -269,6 +273,25 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     const supervisor = await site.own("b", { args });
     await supervisor.logged(/^started/m);
     strictEqual(await supervisor.stop("SIGHUP"), 7, supervisor.log);
+  },
+
+  async "a connection without locks rolls back the journal of a killed writer"(site) {
+    const { directory } = await site.own("a");
+    const [path, sum] = [`${directory}/app.db`, "SELECT sum(length(x)) FROM t"];
+    const creator = site.use(new ShellConnection(`file:${path}?nolock=1`));
+    await creator.run(`CREATE TABLE t (n, x); ${insertRows(50)}`);
+    const spill = async () => {
+      const writer = site.use(new ShellConnection(path));
+      await writer.run("PRAGMA cache_size = 2; BEGIN; UPDATE t SET x = zeroblob(1999)");
+      return writer;
+    };
+    await (await spill()).kill();
+    strictEqual(await creator.run(sum), "100000");
+    const writer = await spill();
+    // This VFS cannot see the writer's lock.
+    await rejects(sqlite(`file:${path}?vfs=unix-none`, sum), /unable to open/);
+    await writer.kill();
+    strictEqual(await sqlite(`file:${path}?nolock=1`, sum), "100000");
   },
 
   async "a stored journal keeps its bytes, and a read-only application starts after a takeover"(site) {

@@ -1,8 +1,6 @@
 import { Caching } from "../fuse/replies.ts";
-import { readProcFile } from "../system/descriptor.ts";
-import { SystemError } from "../system/libc.ts";
 import type { OpenFile } from "./inode.ts";
-import { isCallOf } from "./request_origin.ts";
+import { isCallOf, processOf } from "./request_origin.ts";
 
 interface Handle {
   readonly isCached: boolean;
@@ -78,13 +76,5 @@ export class DatabaseHandles {
 
   #some(matches: (handle: Handle) => boolean): boolean {
     return this.#handles.values().some(matches);
-  }
-}
-
-function processOf(thread: number): number | undefined {
-  try {
-    return Number(/^Tgid:\s*(\d+)/m.exec(readProcFile(`/proc/${thread}/status`))?.[1]) || undefined;
-  } catch (error) {
-    if (!(error instanceof SystemError)) throw error;
   }
 }

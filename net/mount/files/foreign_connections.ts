@@ -1,8 +1,10 @@
-import { SHARED_LOCK } from "../../../core/mount/database_locks.ts";
+import { RESERVED_LOCK, SHARED_LOCK } from "../../../core/mount/database_locks.ts";
 import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
 import type { RangeLock } from "../../../core/mount/range_locks.ts";
 import { Errno, fromRaw, SystemError } from "../system/libc.ts";
+import type { OpenFile } from "./inode.ts";
 import { type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.ts";
+import { isCallOf, processOf } from "./request_origin.ts";
 
 /**
  * Keeps a connection from the side files of a database that it has not opened through this mount, such as one from
@@ -11,9 +13,33 @@ import { type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.t
 export class ForeignConnections {
   readonly #report: (message: string) => void;
   readonly #locked = new Set<LocalInode>();
+  /** The open files that have never asked for a lock, with the threads that opened them. */
+  readonly #lockless = new Map<OpenFile, { readonly inode: LocalInode; readonly thread: number }>();
 
   constructor(report: (message: string) => void) {
     this.#report = report;
+  }
+
+  noteOpen(inode: LocalInode, file: OpenFile, thread: number): void {
+    this.#lockless.set(file, { inode, thread });
+  }
+
+  /** Call when a file asks for a lock, or is closed. */
+  forget(file: OpenFile): void {
+    this.#lockless.delete(file);
+  }
+
+  /**
+   * Whether a process may roll a journal back without locks, as with `nolock=1`. It must have opened the database
+   * through this mount, and the journal's writer must be gone.
+   */
+  mayRecoverWithoutLock(journal: LocalInode, thread: number): boolean {
+    const openers = this.#lockless.values().filter(({ inode }) =>
+      isDatabaseOf(inode, journal) && inode.locks.writerAt(RESERVED_LOCK) === undefined &&
+      inode.locks.writerAt(SHARED_LOCK) === undefined
+    ).toArray();
+    const pid = openers.length === 0 || thread === 0 ? 0 : processOf(thread) ?? thread;
+    return openers.some((opener) => isCallOf(pid, opener.thread));
   }
 
   /** Call after each change to a file's locks. */
@@ -24,11 +50,8 @@ export class ForeignConnections {
 
   /** Throws unless a process has locked a side file's database, or a deleted file, which may have had that name. */
   requireLock(side: LocalInode, isOwn: (pid: number) => boolean): void {
-    const hasName = ({ links }: LocalInode): boolean =>
-      links.length === 0 ||
-      links.some(({ parent, name }) =>
-        side.links.some((link) => link.parent === parent && databaseOf(link.name) === name)
-      );
+    const hasName = (database: LocalInode): boolean =>
+      database.links.length === 0 || isDatabaseOf(database, side);
     const hasLock = ({ locks }: LocalInode): boolean =>
       locks.some((lock) => isDatabaseLock(lock) && isOwn(lock.pid));
     if (this.#locked.values().some((database) => hasName(database) && hasLock(database))) return;
@@ -42,6 +65,12 @@ export class ForeignConnections {
     );
     throw new SystemError(Errno.PERM);
   }
+}
+
+function isDatabaseOf({ links }: LocalInode, side: LocalInode): boolean {
+  return links.some(({ parent, name }) =>
+    side.links.some((link) => link.parent === parent && databaseOf(link.name) === name)
+  );
 }
 
 function isDatabaseLock({ first, last }: RangeLock): boolean {

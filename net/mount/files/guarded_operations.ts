@@ -107,7 +107,20 @@ export class GuardedOperations {
   /** Call before a file is opened for reading and writing, as SQLite does to roll a journal back. */
   beforeUpdate(inode: Inode, thread: number): void {
     if (!(inode instanceof LocalInode) || !this.#guard?.isLiveJournal(fileOf(inode))) return;
+    if (this.#foreign.mayRecoverWithoutLock(inode, thread)) return;
     this.#foreign.requireLock(inode, (pid) => isCallOf(pid, thread));
+  }
+
+  /** Call after a thread has opened or created a file. */
+  noteOpen(inode: Inode, opened: OpenFile, thread: number): void {
+    if (this.#guard !== undefined && inode instanceof LocalInode) {
+      this.#foreign.noteOpen(inode, opened, thread);
+    }
+  }
+
+  /** Call when an open file asks for a lock, or is closed. */
+  forgetOpen(opened: OpenFile): void {
+    this.#foreign.forget(opened);
   }
 
   /** Call before each lock. See `ChangeGuard.beforeLock` for the result. */

@@ -1,6 +1,7 @@
 import type { Origin } from "../../../core/mount/origin.ts";
 import type { Request } from "../fuse/request.ts";
-import { Errno, errno, libc, Syscall } from "../system/libc.ts";
+import { readProcFile } from "../system/descriptor.ts";
+import { Errno, errno, libc, Syscall, SystemError } from "../system/libc.ts";
 
 export function originOf({ thread }: Pick<Request, "thread">, handle?: number, owner?: string): Origin {
   return {
@@ -20,4 +21,13 @@ export function isCallOf(pid: number, thread: number): boolean {
 export function isThreadOf(pid: number, thread: number): boolean {
   return thread !== 0 &&
     (libc.numericSyscall(Syscall.tgkill, pid, thread, 0) === 0 || errno() !== Errno.SRCH);
+}
+
+/** Returns undefined if the thread has ended, or this process cannot see it. */
+export function processOf(thread: number): number | undefined {
+  try {
+    return Number(/^Tgid:\s*(\d+)/m.exec(readProcFile(`/proc/${thread}/status`))?.[1]) || undefined;
+  } catch (error) {
+    if (!(error instanceof SystemError)) throw error;
+  }
 }

@@ -1,5 +1,6 @@
 /** Programs that use a directory with `--files` before its mount has started, and while that changes its role. */
 import { doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
 import { type Connection, insertRows, script, ShellConnection, sqlite } from "./connections.ts";
@@ -243,6 +244,23 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await script(top, "rm own/link");
     const env = { DENO_CERT: `${top}/own/real/ca.pem` };
     await site.own("", { directory: "own", args: ["--import"], env });
+  },
+
+  async "a start does not wait for itself, although Deno's cache is inside the directory"(site) {
+    const info = await script("/", `'${Deno.execPath()}' info --json`);
+    const directory = `${site.cluster.directory}/cached`;
+    await script(
+      "/",
+      `mkdir -p ${directory}/cache; ln -s '${JSON.parse(info).npmCache}' ${directory}/cache/npm`,
+    );
+    // Only a run from source has source maps in the cache.
+    const launcher = [
+      ...MOUNT_LAUNCHER.slice(0, -1),
+      fileURLToPath(new URL("../../main.ts", import.meta.url)),
+    ];
+    const env = { DENO_DIR: `${directory}/cache` };
+    const owner = await site.own("", { directory: "cached", args: ["--exclude=/cache"], env, launcher });
+    strictEqual(await owner.stop(), 0, owner.log);
   },
 
   async "a signal that kills a starting mount or a standby leaves the directory uncovered"(site) {

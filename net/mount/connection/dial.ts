@@ -37,6 +37,11 @@ export async function dial(
   }
 }
 
+/** Loads the modules that the first connection to a node with a self-signed certificate would load. */
+export async function loadSelfSignedModules(): Promise<void> {
+  await Promise.all([import("../../common/https_fetch.ts"), import("../../common/tcp/tls_stream.ts")]);
+}
+
 /** Deno rejects a server certificate that is marked as a CA, but `node:tls` accepts it. See `trustingFetch`. */
 async function startSelfSigned(tcp: ByteStream, host: string, ca: string[]): Promise<ByteStream> {
   const { connect } = await import("node:tls");

@@ -38,8 +38,11 @@ export interface S3Request {
   readonly omitsMd5?: boolean;
   /** Error statuses that are returned to the caller instead of thrown. */
   readonly accepts?: readonly number[];
-  /** The XML element that confirms success. A store sends status 200 before a slow request ends, and may then abort it. */
-  readonly confirmedBy?: string;
+  /**
+   * Any of these XML elements confirms success. A store sends status 200 before a slow request ends, and may then
+   * abort it.
+   */
+  readonly confirmedBy?: readonly string[];
 }
 
 export type S3Response = WholeResponse;
@@ -142,8 +145,11 @@ export class S3Requests {
     if (isExpected) return result;
     if (status < 300 && error === undefined) {
       const { confirmedBy } = request;
-      if (confirmedBy === undefined || decoder.decode(body).includes(confirmedBy)) return result;
-      return { reason: `the store returned ${status} without ${confirmedBy}`, isTransient: true };
+      if (confirmedBy?.some((name) => decoder.decode(body).includes(name)) ?? true) return result;
+      return {
+        reason: `the store returned ${status} without ${confirmedBy!.join(" or ")}`,
+        isTransient: true,
+      };
     }
     const region = headers.get("x-amz-bucket-region") ?? textOf(text, "Region");
     if (status !== 403 && region !== undefined && REGION.test(region) && region !== signedRegion) {

@@ -196,7 +196,8 @@ export class S3Store implements ObjectStore {
         body,
         // After a 409, Amazon S3 requires a new upload, which the caller's next attempt starts.
         accepts: [404, 409, 412],
-        confirmedBy: "CompleteMultipartUploadResult",
+        // Some stores, such as Moto, give the root element another name, which Amazon's SDKs ignore.
+        confirmedBy: ["CompleteMultipartUploadResult", "ETag"],
       });
       isDone = ended.status < 300 || ended.status === 404;
       if (ended.status < 300 || ended.status === 412) return isDone;

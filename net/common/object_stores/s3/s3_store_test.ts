@@ -174,6 +174,13 @@ Deno.test("S3Store counts a multipart upload as stored only if the store confirm
   assert.match((await completeWith()).join(), /200 without CompleteMultipartUploadResult.*POST DELETE$/);
 });
 
+Deno.test("S3Store accepts a multipart confirmation whose root element has another name", async () => {
+  for (const root of ["CompleteMultipartUploadResponse", "CompleteMultipartUploadOutput", "Result"]) {
+    const confirmation = new Response(`<?xml version="1.0"?><${root}><ETag>"tag-2"</ETag></${root}>`);
+    assert.deepEqual(await completeWith(confirmation), [true, "POST"], root);
+  }
+});
+
 Deno.test("S3Store abandons a multipart upload after a conflict", async () => {
   const responses = [rejection(409, "ConditionalRequestConflict"), new Response(COMPLETED)];
   assert.match((await completeWith(...responses)).join(), /another request changed .*,POST GET DELETE$/);

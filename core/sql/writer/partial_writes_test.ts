@@ -1,4 +1,5 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { mayWritePartially } from "../../sql_text/partial_writes.ts";
 import { SqlSession } from "../sql_session.ts";
@@ -103,6 +104,53 @@ Deno.test("the savepoint keeps changes(), although it makes a full-text index wr
     database.inside(`INSERT INTO ${table} VALUES (1), (2), (3)`, "INSERT INTO log VALUES (changes())");
   }
   deepEqual(database.inside("SELECT n FROM log").rows, [[3], [3]]);
+});
+
+const INDEXED = [
+  "CREATE TABLE t (n INTEGER) STRICT",
+  "CREATE VIRTUAL TABLE words USING fts5 (n)",
+  "CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO words (rowid, n) VALUES (new.rowid, new.n); END",
+  "CREATE TRIGGER changed AFTER UPDATE ON t BEGIN UPDATE words SET n = new.n WHERE rowid = new.rowid; END",
+];
+
+Deno.test("total_changes() is SQLite's after writes to a full-text index", async () => {
+  const database = await SqlDatabase.open();
+  database.batch(INDEXED);
+  using native = new DatabaseSync(":memory:");
+  native.exec([...INDEXED, "BEGIN"].join(";"));
+  const nativeTotal = (): number => native.prepare("SELECT total_changes() AS n").get()!.n as number;
+  const before = nativeTotal();
+  const writes = [
+    "INSERT INTO t VALUES (1)",
+    "INSERT INTO t VALUES (2), (3)",
+    "UPDATE t SET n = n + 1",
+    "REPLACE INTO words (rowid, n) VALUES (8, 8), (9, 9)",
+    "DELETE FROM words WHERE words MATCH '8'",
+  ];
+  for (const sql of writes) {
+    native.exec(sql);
+    database.inside(sql);
+    deepEqual(database.inside("SELECT total_changes()").rows, [[nativeTotal() - before]], sql);
+  }
+});
+
+Deno.test("a failed statement that also writes to a full-text index changes nothing", async () => {
+  const failures = [
+    ["INSERT OR IGNORE INTO t VALUES (7), ('x')"],
+    ["UPDATE OR IGNORE t SET n = n * 1.5"],
+    ["REPLACE INTO words (rowid, n) VALUES (1, 7), ('x', 8)"],
+    ["INSERT OR IGNORE INTO words SELECT key FROM t, json_each(iif(n = 2, '[1]', '['))"],
+    ["CREATE TEMP TABLE words (n INTEGER) STRICT", "INSERT INTO words VALUES (7), ('x')"],
+  ];
+  for (const statements of failures) {
+    const database = await SqlDatabase.open();
+    database.batch(INDEXED);
+    database.inside("INSERT INTO t VALUES (2), (3)", ...statements.slice(0, -1));
+    const state = () => database.inside("SELECT n FROM t UNION ALL SELECT n FROM words").rows;
+    const before = state();
+    throws(() => database.inside(statements.at(-1)!), /datatype|cannot store|malformed/);
+    deepEqual(state(), before, statements.at(-1));
+  }
 });
 
 Deno.test("ordinary statements and tables need no savepoint", () => {

@@ -62,6 +62,22 @@ const timeoutMs = Deno.permissions.querySync({ name: "write" }).state === "grant
 console.log(await db.checkpoint({ mode: "full", timeoutMs }).then(() => "works", () => "fails"));
 await node.close();
 `;
+/** Deletes the user's cache under an embedded node. Each later step needs a file that the node has not read yet. */
+const CLEANED = `
+import { open } from "walraft/embedded";
+const [data, port] = Deno.args as [string, string];
+const options = { data, raft: \`127.0.0.1:\${port}\`, logLevel: "error" } as const;
+const clean = () => Deno.removeSync(\`\${Deno.env.get("XDG_CACHE_HOME")}/walraft\`, { recursive: true });
+let node = await open(options);
+await node.database("main").execute("CREATE TABLE t AS SELECT 5 AS a");
+clean();
+await node.database("main").checkpoint({ mode: "full", timeoutMs: 20_000 });
+clean();
+await node.close();
+node = await open(options);
+console.log((await node.database("main").first("SELECT a FROM t"))?.a);
+await node.close();
+`;
 const PRINTED = "Bergen: 291940\nOslo: 709037\ntrue 1,2 true\ninvalid_argument\n";
 
 /** A page that posts its console output back to the server. */
@@ -186,6 +202,18 @@ Deno.test({
           const command = [`XDG_CACHE_HOME=${directory}/cache`, Deno.execPath(), "run", ...args];
           assert.equal(await run("env", command, directory), `${outcome}\n`);
         }
+      });
+
+      await test.step("an embedded node keeps working if the cache is deleted", async () => {
+        await Deno.writeTextFile(`${directory}/cleaned.ts`, CLEANED);
+        const args = [...PERMISSIONS, "cleaned.ts", `${directory}/cleaned`, String(freePorts(1))];
+        const command = [`XDG_CACHE_HOME=${directory}/cache`, Deno.execPath(), "run", ...args];
+        assert.equal(await run("env", command, directory), "5\n");
+      });
+
+      await test.step("an embedded node starts although it may not read HOME", async () => {
+        const args = [...PERMISSIONS, "--deny-env=HOME", "member.ts", `${directory}/denied`];
+        assert.equal(await run(Deno.execPath(), ["run", ...args, String(freePorts(1))], directory), "5\n");
       });
 
       await test.step({

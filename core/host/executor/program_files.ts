@@ -1,4 +1,5 @@
 import { fileURLToPath } from "node:url";
+import { restoreProgramFiles } from "../../sql/wasm/asset_url.ts";
 import { RUNTIME_PATH } from "../child_command.ts";
 import { IS_COMPILED } from "../compiled.ts";
 import { mayRead } from "../deno_disk.ts";
@@ -32,6 +33,7 @@ export function programFilesCheck(paths: readonly string[], onFatal: (error: Err
   const binaryBytes = IS_COMPILED ? sizeOf(RUNTIME_PATH) : undefined;
   let missingSinceMs: number | undefined;
   return () => {
+    restoreProgramFiles();
     const isReplaced = IS_COMPILED && sizeOf(RUNTIME_PATH) !== binaryBytes;
     const missing = isReplaced ? RUNTIME_PATH : needed.find((path) => sizeOf(path) === undefined);
     missingSinceMs = missing === undefined ? undefined : missingSinceMs ?? performance.now();

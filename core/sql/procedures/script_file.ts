@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 // somewhere.
 import "@jitl/quickjs-wasmfile-release-sync/package.json" with { type: "json" };
 import { LIMITS } from "../../base/limits.ts";
-import { assetUrl } from "../wasm/asset_url.ts";
+import { assetUrl, restoreProgramFiles } from "../wasm/asset_url.ts";
 import { compileQuickJs } from "./quickjs_instance.ts";
 import type { ScriptEngine, ScriptLimits } from "./script_engine.ts";
 import { ScriptPool } from "./script_pool.ts";
@@ -41,6 +41,7 @@ export function scriptsOf(
     async open() {
       if (pool === undefined) {
         const { openSandbox } = await import("./quickjs.ts");
+        if (compiled === undefined) restoreProgramFiles();
         const module = compiled ??= compileQuickJs(readFileSync(file));
         pool ??= new ScriptPool(() => openSandbox(module, memoryBytesMax), keptBytesMax);
       }

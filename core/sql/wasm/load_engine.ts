@@ -7,6 +7,7 @@ import {
   type EngineName,
   UTF16_ENGINE,
 } from "../engine.ts";
+import { restoreProgramFiles } from "./asset_url.ts";
 import { engineFile, engineFiles } from "./engine_file.ts";
 import { letTableGrow } from "./growable_table.ts";
 import { exposeStackPointer } from "./own_stack.ts";
@@ -45,6 +46,7 @@ export async function loadEngineAside(name: EngineName): Promise<EngineModule> {
 }
 
 function patchedFile(path: string | URL): Uint8Array<ArrayBuffer> {
+  restoreProgramFiles();
   return letTableGrow(exposeStackPointer(readFileSync(path)));
 }
 

@@ -233,6 +233,55 @@ Deno.test("a tenant's slow queries block neither its own fast queries nor its wr
   deepStrictEqual(late, []);
 });
 
+/** Twelve slow queries exceed a database's share, but not the node's executors. */
+const FULL_SHARES: Record<string, (tenants: Tenants) => void | Promise<void>> = {
+  "new slow queries": queries(12, (n) => `${SELECT} WHERE id <> ${n}`, SLOW),
+  "slow queries that used to be short": async (tenants) => {
+    await tenants.teach(() => tenants.db("busy").query(SELECT, ["0.1 ms"]));
+    queries(12, SELECT, SLOW)(tenants);
+  },
+  "slow transactions": (tenants) =>
+    tenants.repeat(12, "busy", (db) => db.transaction((tx) => tx.query(SELECT, [SLOW], PATIENT))),
+};
+
+for (const [title, load] of Object.entries(FULL_SHARES)) {
+  Deno.test(`a tenant's cheap queries finish while its own ${title} fill its share`, async () => {
+    const tenants = await Tenants.start(["busy", "quiet"]);
+    await load(tenants);
+    await tenants.cluster.advance(20_000, 10);
+    const { read, scan, transaction } = everyRequest(tenants.db("busy"));
+    const round = () => tenants.late({ read, scan, transaction });
+    const late = [await round(), await round(), await round()];
+    const count = tenants.runningCount("busy");
+    tenants.stop();
+    deepStrictEqual([late, count], [[[], [], []], 10]);
+  });
+}
+
+Deno.test("a cheap new query does not wait for executors to start after its database's first slow one", async () => {
+  const tenants = await Tenants.start(["busy", "quiet"]);
+  for (const name of ["busy", "quiet"]) await tenants.teach(everyRequest(tenants.db(name)).scan);
+  queries(1, SELECT, SLOW)(tenants);
+  await tenants.cluster.advance(150);
+  let isDone = false;
+  everyRequest(tenants.db("busy")).read().then(() => isDone = true);
+  await tenants.cluster.advance(50);
+  const wasDone = isDone;
+  await tenants.cluster.until(() => isDone);
+  tenants.stop();
+  ok(wasDone);
+});
+
+Deno.test("queries that were stopped beyond their database's share finish later", async () => {
+  const tenants = await Tenants.start(["busy", "quiet"]);
+  const numbers = Array.from({ length: 14 }, (_, n) => n);
+  const results = await tenants.cluster.finish(
+    Promise.all(numbers.map((n) => tenants.db("busy").query(`SELECT ${n} AS n, ?`, ["9000 ms"], PATIENT))),
+  );
+  tenants.stop();
+  deepStrictEqual(results.map(({ rows }) => rows[0]!.n), numbers);
+});
+
 for (const [suffix, tuning] of BUDGETS) {
   Deno.test(`two tenants with slow queries each run one of them and a write${suffix}`, async () => {
     const names = ["busy", "busy2"];

@@ -153,6 +153,8 @@ export interface QueryJob extends Spilling {
   readonly killCount?: number;
   /** Set while the executor stops the query to make way for another database. The query then starts over. */
   isPreempted?: boolean;
+  /** Set while the query runs beyond its database's share. It is preempted if it turns out to be slow. */
+  isTrial?: boolean;
   readonly settle: (outcome: EncodedFields | NodeError) => void;
 }
 

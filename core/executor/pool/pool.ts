@@ -455,7 +455,7 @@ export class SqlPool {
         if (!slot.isLoading) slot.checkCount = 0;
         return;
       case "cpu_used":
-        this.#executors.onCpuUsed(slot, message.cpuMs);
+        if (!this.#readers.endTrial(slot)) this.#executors.onCpuUsed(slot, message.cpuMs);
         return this.#dispatch();
       case "spilled":
         return onSpilled(slot, message, {

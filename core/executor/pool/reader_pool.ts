@@ -116,7 +116,8 @@ export class ReaderPool {
       const expectedMs = isEstimated ? this.#costs.estimateMs(cacheKeyOf(query)) : undefined;
       const isFast = lane === "short" || (expectedMs ?? Infinity) < SLOW_MS_MIN;
       const share = query.kind === "pages" ? "none" : given ?? (isFast ? "fast" : "slow");
-      const variety = query.kind === "pages" ? "pages" : onPart === undefined ? share : `spooled ${share}`;
+      const slowKind = onPart === undefined ? "slow" : "spooled";
+      const variety = query.kind === "pages" ? "pages" : isFast ? share : `${slowKind} ${share}`;
       const queuedMs = this.#deps.clock.nowMs();
       this.#waiting.push({
         kind: "query",
@@ -163,7 +164,9 @@ export class ReaderPool {
       if (!read.isPreempted && !read.job.isRerun) {
         this.#deps.statistics?.add(read.view.database, tallies?.[i]);
       }
-      if (read.isPreempted) this.#waiting.putBack([asLong(read)]);
+      if (read.isPreempted && read.isTrial) {
+        this.#waiting.push({ ...asLong(read), flow: this.#flowOf(read.view.database, `slow ${read.share}`) });
+      } else if (read.isPreempted) this.#waiting.putBack([asLong(read)]);
       else if (outcome.ok) read.settle(outcome.value);
       // After another error, such as `read_only`, the caller might run the canceled statement again.
       else if (isCancelled && outcome.error.code !== "cancelled") read.settle(cancelled());
@@ -224,6 +227,13 @@ export class ReaderPool {
     if (read === undefined || next !== undefined || slot.isCancelled(read.job.jobId)) return;
     read.isPreempted = true;
     slot.cancelJob(read.job.jobId);
+  }
+
+  /** Preempts the executor's query if it is a trial, and returns whether it is. Call it once a statement is slow. */
+  endTrial(slot: ExecutorSlot): boolean {
+    const isTrial = queriesOf(slot)[0]?.isTrial === true;
+    if (isTrial) this.preempt(slot);
+    return isTrial;
   }
 
   /** Requeues queries that the executor did not start because they were waiting behind a slow query. */
@@ -323,7 +333,26 @@ export class ReaderPool {
         else this.#dispatch(lane, pass, nowMs);
       }
     }
+    if (this.#waiting.length === 0) return;
+    if (
+      isShared && this.#slots.all.some(({ isBusy, isSlow, hasUsedCpu }) => isBusy && (isSlow || hasUsedCpu))
+    ) {
+      for (const lane of this.#waiting.lanes) this.#dispatchTrial(lane, nowMs);
+    }
     if (this.#waiting.length > 0) this.#slots.startAnother();
+  }
+
+  /** Sends one query beyond its database's share. See `HeldExecutors.allowsTrial`. */
+  #dispatchTrial(lane: ReadLane, nowMs: Milliseconds): void {
+    const slot = this.#slots.forUnknown(Infinity).find(({ isInTransaction }) => !isInTransaction);
+    if (slot === undefined) return;
+    const held = new HeldExecutors(this.#slots, nowMs);
+    const trial = this.#waiting.heads(lane).find((read) =>
+      held.allowsTrial(read, this.#msOf(read) >= SLOW_MS_MIN)
+    );
+    if (trial === undefined) return;
+    trial.isTrial = true;
+    this.#send(slot, lane, nowMs, (read) => read === trial);
   }
 
   /** Selects the queries of a pass. The result is outdated once a message of longer queries has been sent. */
@@ -450,7 +479,8 @@ export class ReaderPool {
     const updates = [...databases].flatMap((database) =>
       slot.follow(database, this.#deps.sessionBytesMax).readAll()
     );
-    slot.begin(started, lane, nowMs);
+    // A short query's trial holds its executor like a query of unknown cost.
+    slot.begin(started, reads[0]!.isTrial ? "unknown" : lane, nowMs);
     for (const { job, view } of reads) if (job.kind !== "pages") this.#slots.noteUse(view.database);
     // This executor may be busy for a while, so keep spares. The exception is an executor that is only
     // packing archive pages and has no writer sessions. Starting an executor costs as much as packing 10,000
@@ -458,7 +488,7 @@ export class ReaderPool {
     if (lane !== "short" && (!slot.isPacking || slot.writers.size > 0)) this.#slots.keepSpares();
     const isColdRun = ({ job, expectedMs }: QueryJob): boolean =>
       expectedMs !== undefined && !slot.isWarmFor(cacheKeyOf(job));
-    if (lane === "long" && jobs.some((job) => this.#costs.isSlow(cacheKeyOf(job)))) {
+    if (slot.lane === "long" && jobs.some((job) => this.#costs.isSlow(cacheKeyOf(job)))) {
       this.#slots.demote(slot);
     } else slot.isCold = reads.some(isColdRun);
     slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
@@ -491,7 +521,7 @@ function queriesOf(slot: ExecutorSlot): QueryJob[] {
 }
 
 function asLong(read: QueryJob): QueryJob {
-  return { ...read, lane: "long", expectedMs: undefined, isPreempted: false };
+  return { ...read, lane: "long", expectedMs: undefined, isPreempted: false, isTrial: false };
 }
 
 function claimOf(read: QueryJob): Claim {

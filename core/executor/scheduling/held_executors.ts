@@ -1,5 +1,5 @@
 import type { Milliseconds } from "../../base/ids.ts";
-import type { ReadLane } from "./costs.ts";
+import { type ReadLane, SLOW_MS_MIN } from "./costs.ts";
 import type { QueryJob } from "../pool/job.ts";
 import { type ExecutorSlot, type ExecutorSlots, EXTRA_MAX } from "../pool/slots.ts";
 
@@ -42,15 +42,30 @@ export class HeldExecutors {
   }
 
   /** Whether the query's share has space. A share always has one executor, and grows only while more remain. */
-  allows({ view: { database }, share, lane }: QueryJob): boolean {
-    const own = this.#running.filter(({ read }) => read.view.database === database && read.share === share);
+  allows(read: QueryJob): boolean {
+    const { share, lane } = read;
+    const own = this.#inShareOf(read);
     if (share === "none" || own.length === 0) return true;
     const isGrowing = share !== "fast" && lane !== "short" &&
       own.some(({ isRecent, isSlow }) => isRecent && isSlow);
     if (isGrowing && !this.#hasSpare(lane)) return false;
-    // Most new queries are cheap, so one slow query must not block them, however many executors others hold.
-    if (lane === "unknown" && own.length === 1) return true;
     return this.#freeCount > Math.min(own.length, LEFT_MAX);
+  }
+
+  /**
+   * Whether a query may run beyond its full share until it turns out to be slow. Most queries are cheap, and must
+   * not wait for their database's slow ones. A share has one such trial at a time.
+   * @param isLikelySlow if so, a trial would waste CPU time, which only a long wait justifies
+   */
+  allowsTrial(read: QueryJob, isLikelySlow: boolean): boolean {
+    if (read.lane === "long" && (read.expectedMs ?? Infinity) >= SLOW_MS_MIN) return false;
+    const own = this.#inShareOf(read);
+    if (!own.some(({ isRecent, isSlow }) => isSlow && !(isRecent && isLikelySlow))) return false;
+    return !own.some(({ read }) => read.isTrial) && !this.allows(read);
+  }
+
+  #inShareOf({ view: { database }, share }: QueryJob): Running[] {
+    return this.#running.filter(({ read }) => read.view.database === database && read.share === share);
   }
 
   /** Whether a slow query would leave a running executor for other databases' longer queries, and one for short ones. */

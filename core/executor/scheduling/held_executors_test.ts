@@ -32,10 +32,32 @@ Deno.test("a share leaves as many executors as it holds, up to eight, but always
   deepStrictEqual(held([17, running(query("b"))], [1, writing]).allows(query("a")), true);
 });
 
-Deno.test("other databases' transactions do not make a new query wait for its database's only slow one", () => {
-  const allows = (own: number): boolean =>
-    held([own, running(query("a"))], [16, IN_TRANSACTION]).allows(query("a", "slow", "unknown"));
-  deepStrictEqual([allows(1), allows(2)], [true, false]);
+Deno.test("a share that slow queries fill has one trial, for a query that is not known to be slow", () => {
+  const unknown = query("a", "slow", "unknown");
+  const full = (state: Partial<ExecutorSlot> = {}, ...others: [number, object][]): HeldExecutors =>
+    held([2, running(query("a"), state)], [14, IN_TRANSACTION], ...others);
+  const recent = { beganMs: NOW_MS - 100 };
+  const trial = (database: string): [number, object] => [1, running({ ...query(database), isTrial: true })];
+  deepStrictEqual(
+    [
+      full().allowsTrial(unknown, true),
+      full(recent).allowsTrial(unknown, false),
+      full().allowsTrial({ ...query("a"), expectedMs: 99 }, false),
+      full({}, trial("b")).allowsTrial(unknown, false),
+    ],
+    [true, true, true, true],
+  );
+  deepStrictEqual(
+    [
+      full(recent).allowsTrial(unknown, true),
+      full({ isSlow: false }).allowsTrial(unknown, false),
+      full().allowsTrial({ ...query("a"), expectedMs: 100 }, false),
+      full().allowsTrial(query("a"), false),
+      full({}, trial("a")).allowsTrial(unknown, false),
+      held([2, running(query("a"))]).allowsTrial(unknown, false),
+    ],
+    [false, false, false, false, false, false],
+  );
 });
 
 Deno.test("a full share blocks neither the database's other shares nor walraft's own work", () => {

@@ -26,16 +26,18 @@ interface Part {
  */
 export function divideStatement(sql: string, bytesMax: number): SqlStatement[] {
   const isInsert = /^(?:INSERT|REPLACE|WITH)\b/i.test(sql);
-  const { head, rows, tail } = (isInsert ? partsOf(sql, true) : undefined) ?? partsOf(sql, false) as Parts;
+  const { head, laterHead = head, rows, tail } = (isInsert ? partsOf(sql, true) : undefined) ??
+    partsOf(sql, false) as Parts;
   if (rows.length === 0) return [{ sql: head.text, params: head.params }];
   const statements: SqlStatement[] = [];
   let group: Part[] = [];
   let bytes = 0;
   const flush = () => {
     if (group.length === 0) return;
+    const start = statements.length === 0 ? head : laterHead;
     statements.push({
-      sql: head.text + group.map(({ text }) => text).join(",") + tail.text,
-      params: [head, ...group, tail].flatMap(({ params }) => params),
+      sql: start.text + group.map(({ text }) => text).join(",") + tail.text,
+      params: [start, ...group, tail].flatMap(({ params }) => params),
     });
     group = [];
     bytes = 0;
@@ -88,20 +90,23 @@ const TOKEN = /'|"|`|\[|--|\/\*|[(),]|[A-Za-z_][\w$]*/g;
 
 interface Parts {
   readonly head: Part;
+  /** The head of all statements but the first, which must not repeat a `SELECT … UNION ALL`. */
+  readonly laterHead?: Part | undefined;
   readonly rows: readonly Part[];
   readonly tail: Part;
 }
 
 /**
  * Splits a statement into parts. Returns undefined if the rows cannot be separated. It also returns undefined
- * if a row contains a subquery, which could see rows from an earlier part, or if each part would repeat a SELECT.
+ * if a row contains a subquery, which could see rows from an earlier part.
  */
 function partsOf(sql: string, hasRows: boolean): Parts | undefined {
   const builder = new PartBuilder(sql);
   const takesParameters = !/^(?:CREATE|PRAGMA)\b/i.test(sql);
   const rows: Part[] = [];
   let head: Part | undefined;
-  let [depth, isAtRow] = [0, false];
+  let beforeSelect: Part | undefined;
+  let [depth, isAtRow, lastWord] = [0, false, ""];
   const token = new RegExp(TOKEN);
   for (let found = token.exec(sql); found !== null; found = token.exec(sql)) {
     const [[chunk], at] = [found, found.index];
@@ -116,15 +121,26 @@ function partsOf(sql: string, hasRows: boolean): Parts | undefined {
     } else if (chunk === ")") {
       depth--;
       if (depth === 0 && isAtRow) rows.push(builder.cut(at + 1));
-    } else if ((isAtRow || (hasRows && depth === 0)) && /^select$/i.test(chunk)) return undefined;
+    } else if (isAtRow && /^select$/i.test(chunk)) return undefined;
     else if (depth === 0 && chunk !== ",") {
       if (isAtRow && !/^(?:on|returning)$/i.test(chunk)) return undefined;
       if (isAtRow) break;
+      if (hasRows && /^select$/i.test(chunk)) beforeSelect ??= builder.cut(at);
       isAtRow = hasRows && /^values$/i.test(chunk);
+      // Every compound operator but UNION ALL compares the rows with each other.
+      if (isAtRow && beforeSelect !== undefined && !/^all$/i.test(lastWord)) return undefined;
+      lastWord = chunk;
     }
   }
   const rest = builder.cut(sql.length);
-  return head === undefined ? { head: rest, rows, tail: NOTHING } : { head, rows, tail: rest };
+  const [start, tail] = head === undefined ? [rest, NOTHING] : [head, rest];
+  if (beforeSelect === undefined) return { head: start, rows, tail };
+  const laterHead = joined(beforeSelect, { ...NOTHING, text: "VALUES " });
+  return { head: joined(beforeSelect, start), laterHead, rows, tail };
+}
+
+function joined(a: Part, b: Part): Part {
+  return { text: a.text + b.text, params: [...a.params, ...b.params], bytes: a.bytes + b.bytes };
 }
 
 /** Returns the offset after a string's closing quote. A doubled quote does not close the string. */

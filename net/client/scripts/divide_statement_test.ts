@@ -30,6 +30,8 @@ Deno.test("divideStatement() splits an INSERT between rows without changing the 
     "INSERT INTO t(a, b) VALUES ",
     'REPLACE INTO "t" values\n',
     "WITH v AS (VALUES (1)) INSERT INTO t VALUES",
+    "INSERT INTO t SELECT count(*), 2 FROM t UNION SELECT 3, 4 union /* */ all VALUES ",
+    "INSERT INTO t WITH v AS (SELECT 1) SELECT *, 2 FROM v UNION ALL VALUES ",
   ];
   const script = fc.record({
     head: fc.constantFrom(...heads),
@@ -64,7 +66,8 @@ Deno.test("divideStatement() does not split a statement whose meaning would chan
   for (
     const sql of [
       `INSERT INTO t VALUES (${long}), (2) UNION ALL SELECT 3`,
-      `INSERT INTO t SELECT 3 UNION ALL VALUES (${long}), (2)`,
+      `INSERT INTO t SELECT 3 UNION VALUES (${long}), (2)`,
+      `INSERT INTO t SELECT ALL ${long}`,
       `INSERT INTO t VALUES (${long}), ((SELECT count(*) FROM t))`,
       `INSERT INTO t SELECT * FROM (VALUES (${long}), (2))`,
       `UPDATE t SET a = ${long} WHERE b IN (VALUES (1), (2))`,

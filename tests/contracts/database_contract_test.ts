@@ -68,6 +68,22 @@ const SAME: Calls = {
       return [counts, (await tx.query("SELECT n FROM s")).rows];
     });
   },
+  "changes() in a trigger, next to a full-text index": async (db) => {
+    await db.batch([
+      "CREATE TABLE s (n INTEGER) STRICT",
+      "CREATE VIRTUAL TABLE words USING fts5 (v)",
+      "CREATE TRIGGER counted BEFORE INSERT ON other BEGIN INSERT INTO s VALUES (changes()); END",
+    ]);
+    await db.batch(["INSERT INTO s VALUES (7), (8)", "INSERT INTO other VALUES (1)"]);
+    return (await db.query("SELECT n FROM s")).rows;
+  },
+  "total_changes() after writes to a full-text index and a plain table": async (db) => {
+    await db.execute("CREATE VIRTUAL TABLE words USING fts5 (v)");
+    return await db.transaction(async (tx) => {
+      for (const sql of ["INSERT INTO words VALUES ('a')", ADD]) await tx.execute(sql);
+      return await tx.first("SELECT total_changes() AS n");
+    });
+  },
   "two statements": (db) => db.execute(`${ADD}; ${ADD}`),
   "two statements in a batch": (db) => db.batch([`${ADD}; ${ADD}`]),
   "two statements in a transaction": (db) =>
@@ -174,6 +190,16 @@ Deno.test("local() gives a node's results, or rejects the call", async (test) =>
       notEqual(remote.message, own.message);
     });
   }
+});
+
+Deno.test("local() keeps last_insert_rowid() next to an FTS4 table, which only its SQLite has", async () => {
+  const db = local();
+  await db.batch(["CREATE TABLE s (n INTEGER) STRICT", "CREATE VIRTUAL TABLE words USING FTS4 (v)"]);
+  const statements = ["INSERT INTO words (rowid, v) VALUES (7, 'a')", "UPDATE s SET n = 1"];
+  const { results } = await db.batch([...statements, "SELECT last_insert_rowid() AS id"]).finally(() =>
+    db.close()
+  );
+  deepStrictEqual(results.at(-1)!.rows, [{ id: 7 }]);
 });
 
 Deno.test("local() keeps idempotency keys in its file", async () => {

@@ -1,7 +1,8 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { callsOneOf, COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.ts";
-import { needsUndo } from "../../../../core/sql_text/partial_writes.ts";
+import { mayWritePartially, needsUndo } from "../../../../core/sql_text/partial_writes.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
+import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
 import { nativeArguments } from "../../native/native_parameters.ts";
 import { explainIn, rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
@@ -15,6 +16,7 @@ import { hasKeywords } from "../../../../core/sql_text/keywords.ts";
 
 const isUpsert = hasKeywords("do", "update");
 const callsCounter = callsOneOf("last_insert_rowid", "changes");
+const callsChanges = callsOneOf("changes");
 
 /** A statement whose parameters use the API's JSON encoding. */
 export interface LocalStatement {
@@ -33,6 +35,8 @@ export interface LocalResult {
 
 const VIEW = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE";
 const VIRTUAL_TABLE = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0 LIMIT 1";
+const SCHEMA =
+  "SELECT sql FROM sqlite_schema WHERE sql NOT NULL UNION ALL SELECT sql FROM sqlite_temp_schema WHERE sql NOT NULL";
 const COUNTERS = "SELECT total_changes(), changes(), last_insert_rowid()";
 
 /** Converts the rows to objects keyed by column name. */
@@ -205,6 +209,12 @@ export class LocalSqlite {
    */
   #allowsSavepoint(sql: string): boolean {
     if (rowsOf(this.#db, VIRTUAL_TABLE).length === 0) return true;
+    const schema = rowsOf(this.#db, SCHEMA).map(([text]) => String(text));
+    if (![sql, ...schema].some(mayWritePartially)) return false;
+    // EXPLAIN resets `changes()`, which a trigger may call. At a savepoint, FTS3 and FTS4 reset `last_insert_rowid()`.
+    if (schema.some((text) => callsChanges(text) || /^fts[34]$/.test(virtualTableOf(text)?.module ?? ""))) {
+      return false;
+    }
     return !callsCounter(sql) && !explainIn(this.#db)({ sql })?.some(({ opcode }) => opcode === "VUpdate");
   }
 

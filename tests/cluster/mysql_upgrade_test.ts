@@ -1,5 +1,5 @@
 /** Tests MySQL and libSQL clients across upgrades from earlier releases. */
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { PacketClient } from "../mysql/packet_client.ts";
 import {
   PEOPLE,
@@ -11,6 +11,7 @@ import {
 } from "../mysql/upgrade_programs.ts";
 import {
   extractRelease,
+  RELEASE_0_12,
   RELEASE_0_2,
   RELEASE_0_3,
   RELEASE_0_4,
@@ -125,6 +126,17 @@ fromRelease("compatibility settings apply from the first statement", RELEASE_0_2
   await compat(node, "--release", "0.5");
   deepStrictEqual(await results(), [["2.5000", "1"]]);
   deepStrictEqual(await duplicateCodes(), before.map(() => "SQLITE_CONSTRAINT_UNIQUE"));
+});
+
+fromRelease("compat --remove works on an older node, also after a drop", RELEASE_0_12, 1, async (cluster) => {
+  const [node] = cluster.nodes as [NodeProcess];
+  await node.execute("CREATE TABLE t (a)");
+  await compat(node, "main", "--mysql-dialect", "sqlite", "--libsql-errors", "libsql");
+  await node.request("DELETE", "/v1/databases/main");
+  await compat(node, "gone", "--mysql-dialect", "sqlite");
+  for (const database of ["main", "gone"]) await compat(node, database, "--remove");
+  await replace(cluster, node, PRESENT_PROGRAM);
+  doesNotMatch(await compat(node), /^(?:main|gone) /m);
 });
 
 /**

@@ -1,4 +1,5 @@
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
+import { readSettings, writeSettings } from "../../client/cluster/settings_rows.ts";
 import { type CompatibilityChange, type DatabaseCompatibility, WalraftError } from "../../client/mod.ts";
 import {
   compatibilityOf,
@@ -155,8 +156,9 @@ const NEWER_FIELDS = /\b(?:release|mysql_unmarked_tables|libsql_errors)\b/;
 async function apply(
   database: string,
   change: CompatibilityChange | undefined,
-  { client, signal }: ClientContext,
+  context: ClientContext,
 ): Promise<DatabaseCompatibility[]> {
+  const { client, signal } = context;
   try {
     if (change !== undefined) await client.setCompatibility(database, change, { signal });
     return await client.compatibility({ signal });
@@ -164,6 +166,11 @@ async function apply(
     const isOlder = error instanceof WalraftError &&
       (error.code === "not_found" || (error.code === "bad_request" && NEWER_FIELDS.test(error.message)));
     if (!isOlder) throw error;
+    if (change?.libsqlErrors === null && /\blibsql_errors\b/.test(error.message)) {
+      // The route removes the other settings. Unlike SQL, it accepts a dropped database and finds its cluster in a fleet.
+      await removeLibsqlErrors(database, context);
+      return await apply(database, { ...change, libsqlErrors: undefined }, context);
+    }
   }
   // Write the settings with SQL. Older versions lack the HTTP routes or some fields, and the settings must be in
   // place before the first node is upgraded.
@@ -174,4 +181,13 @@ async function apply(
   await settings.batch(writes.map(({ sql, parameters }) => ({ sql, params: parameters })), { signal });
   const tables = await Promise.all(SELECT_COMPATIBILITY.map((sql) => settings.query(sql, [], { signal })));
   return compatibilityOf(tables.flatMap(({ rows }) => rows));
+}
+
+/** Removes the setting from a cluster whose nodes do not know it yet. */
+async function removeLibsqlErrors(database: string, { client, signal }: ClientContext): Promise<void> {
+  const from = "FROM compatibility_3 WHERE database = ?";
+  const rows = await readSettings(client, `SELECT 1 ${from}`, [database], { signal });
+  if (rows.length > 0) {
+    await writeSettings(client, [{ sql: `DELETE ${from}`, params: [database] }], { signal });
+  }
 }

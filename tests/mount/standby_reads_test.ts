@@ -78,6 +78,13 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     }
   },
 
+  async "a listing gives each file the inode number that its status has"({ standby, create }) {
+    await using _writer = (await create("listed.db", MODES.delete))[0];
+    strictEqual(await script(standby.directory, "find . -inum $(stat -c %i listed.db)"), "./listed.db");
+    const listed = "import os; print(all(e.inode() == e.stat().st_ino for e in os.scandir()))";
+    strictEqual(await script(standby.directory, `'${APSW_PYTHON}' -c '${listed}'`), "True");
+  },
+
   async "a reader keeps its state, and delays only its own database"({ owner, standby, create }) {
     for (const mode of rotating("long reader", ["delete", "wal"] as const, 1)) {
       await script(owner.directory, `mkdir ${mode}`);

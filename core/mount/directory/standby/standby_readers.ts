@@ -55,7 +55,7 @@ export class StandbyReaders {
 
   /**
    * Starts a read transaction, and returns false if the wait was canceled. Call `end` after true. It waits for the
-   * cluster, but throws if the local disk fails or only an operator can help.
+   * cluster and the local disk, but throws if this mount could never take over.
    */
   async begin(database: Path, signal: Pick<CancelSignal, "aborted">): Promise<boolean> {
     const { follower, ports, requireFollowable } = this.#state;
@@ -76,9 +76,10 @@ export class StandbyReaders {
         }
       } catch (error) {
         if (follower.isOneVersion(database) && !follower.isAhead(database)) continue;
-        if (error instanceof DirectoryError || error instanceof Error && "errno" in error) throw error;
+        if (error instanceof DirectoryError) throw error;
         if (!hasReported) {
-          ports.report(`A reader of ${textOfPath(database)} waits for the cluster: ${messageOf(error)}`);
+          const awaited = error instanceof Error && "errno" in error ? "the local disk" : "the cluster";
+          ports.report(`A reader of ${textOfPath(database)} waits for ${awaited}: ${messageOf(error)}`);
         }
         hasReported = true;
         await sleep(ports.clock, RETRY_MS);

@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type DirectoryMachine, withMachines } from "../../../../tests/support/directory_machine.ts";
 import type { GuardedFiles } from "../../../../tests/support/guarded_files.ts";
@@ -268,7 +268,7 @@ Deno.test("a snapshot overwrites no local edit, and a reader's file is set aside
     deepStrictEqual([standby.disk.text("dir/db"), standby.kept], ["2", { "dir/db": "x" }]);
   }));
 
-Deno.test("a reader fails instead of waiting if the standby's own disk is full", () =>
+Deno.test("a reader waits while the standby's own disk is full, and the log gives that reason", () =>
   withMachines(async (owner, standby) => {
     const files = await owner.mount();
     await files.put("db", "1").then(() => files.guard.sync());
@@ -276,9 +276,11 @@ Deno.test("a reader fails instead of waiting if the standby's own disk is full",
     await files.put("db", "2").then(() => files.guard.sync());
     standby.disk.isFull = true;
     await standby.follow();
-    await rejects(standby.directory.readers.begin("db", RUNNING), /No space left/);
+    const begun = standby.directory.readers.begin("db", RUNNING);
+    await standby.sleep(1_000);
+    match(standby.log, /A reader of db waits for the local disk: No space left/);
     standby.disk.isFull = false;
-    ok(await standby.directory.readers.begin("db", RUNNING));
+    ok(await begun);
     strictEqual(standby.disk.text("db"), "2");
   }));
 

@@ -59,7 +59,7 @@ export class FatalSignals implements Disposable {
 
   /** @param stop makes the process dispose of this object soon */
   constructor(stop: () => void) {
-    // These signals do not kill a container's first process.
+    // A container's first process could not deliver them again, because Linux discards them there.
     for (const signal of Deno.pid === 1 ? [] : FATAL_SIGNALS.filter((each) => !isIgnored(each))) {
       const listener = (): void => {
         this.#received ??= signal;

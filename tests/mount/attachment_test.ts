@@ -177,7 +177,10 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await application.run("PRAGMA cache_size = 2; BEGIN; UPDATE t SET x = zeroblob(1999)");
     await rejects(early.run(COUNT), /unable to open/);
     await again.logged(/Cannot use delete-journal: the process has not locked its database/);
-    // Another process's connection without locks must not let it through either.
+    // Neither its own connection to another database nor another process's connection lets it through.
+    for (const command of [".connection 1", `.open file:${directory}/other?nolock=1`, ".connection 0"]) {
+      await early.run(command);
+    }
     await site.use(new ShellConnection(`file:${directory}/delete?nolock=1`)).run("SELECT 1");
     await application.kill();
     await rejects(early.run(COUNT), /unable to open/);

@@ -9,6 +9,8 @@ import { partsOf } from "../unnamed/sqlite_files.ts";
 import { CommittedView } from "./committed_view.ts";
 
 const RETRY_MS = 200;
+/** A reader waits this long for the local disk, which may be full only briefly. After that, it needs an operator. */
+const DISK_WAIT_MS = 10_000;
 /** How long new transactions wait for the running ones to end. The same program may own both, so it must be short. */
 const DRAIN_MS = 1_000;
 const DRAIN_POLL_MS = 20;
@@ -55,7 +57,7 @@ export class StandbyReaders {
 
   /**
    * Starts a read transaction, and returns false if the wait was canceled. Call `end` after true. It waits for the
-   * cluster and the local disk, but throws if this mount could never take over.
+   * cluster, but throws if the local disk keeps failing or this mount could never take over.
    */
   async begin(database: Path, signal: Pick<CancelSignal, "aborted">): Promise<boolean> {
     const { follower, ports, requireFollowable } = this.#state;
@@ -63,6 +65,7 @@ export class StandbyReaders {
     await this.#drain(database, signal);
     let wantsUpdate = follower.isBehind(database);
     let hasReported = false;
+    let diskFailedMs: number | undefined;
     while (!this.#isClosed && !signal.aborted) {
       const isFixed = follower.held.has(database) || !wantsUpdate && follower.isOneVersion(database);
       if (isFixed && !follower.isAhead(database)) {
@@ -77,8 +80,12 @@ export class StandbyReaders {
       } catch (error) {
         if (follower.isOneVersion(database) && !follower.isAhead(database)) continue;
         if (error instanceof DirectoryError) throw error;
+        const isDisk = error instanceof Error && "errno" in error;
+        if (isDisk && ports.clock.nowMs() - (diskFailedMs ??= ports.clock.nowMs()) >= DISK_WAIT_MS) {
+          throw error;
+        }
         if (!hasReported) {
-          const awaited = error instanceof Error && "errno" in error ? "the local disk" : "the cluster";
+          const awaited = isDisk ? "the local disk" : "the cluster";
           ports.report(`A reader of ${textOfPath(database)} waits for ${awaited}: ${messageOf(error)}`);
         }
         hasReported = true;

@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type DirectoryMachine, withMachines } from "../../../../tests/support/directory_machine.ts";
 import type { GuardedFiles } from "../../../../tests/support/guarded_files.ts";
@@ -268,7 +268,7 @@ Deno.test("a snapshot overwrites no local edit, and a reader's file is set aside
     deepStrictEqual([standby.disk.text("dir/db"), standby.kept], ["2", { "dir/db": "x" }]);
   }));
 
-Deno.test("a reader waits while the standby's own disk is full, and the log gives that reason", () =>
+Deno.test("a reader waits ten seconds for the standby's own full disk, and the log gives that reason", () =>
   withMachines(async (owner, standby) => {
     const files = await owner.mount();
     await files.put("db", "1").then(() => files.guard.sync());
@@ -276,8 +276,11 @@ Deno.test("a reader waits while the standby's own disk is full, and the log give
     await files.put("db", "2").then(() => files.guard.sync());
     standby.disk.isFull = true;
     await standby.follow();
+    const failed = rejects(standby.directory.readers.begin("db", RUNNING), /No space left/);
+    await standby.sleep(2_000);
     const begun = standby.directory.readers.begin("db", RUNNING);
-    await standby.sleep(1_000);
+    await standby.sleep(9_000);
+    await failed;
     match(standby.log, /A reader of db waits for the local disk: No space left/);
     standby.disk.isFull = false;
     ok(await begun);

@@ -233,6 +233,10 @@ Deno.test("a tenant's slow queries block neither its own fast queries nor its wr
   deepStrictEqual(late, []);
 });
 
+function slowTransactions(tenants: Tenants): void {
+  tenants.repeat(12, "busy", (db) => db.transaction((tx) => tx.query(SELECT, [SLOW], PATIENT)));
+}
+
 /** Twelve slow queries exceed a database's share, but not the node's executors. */
 const FULL_SHARES: Record<string, (tenants: Tenants) => void | Promise<void>> = {
   "new slow queries": queries(12, (n) => `${SELECT} WHERE id <> ${n}`, SLOW),
@@ -240,8 +244,11 @@ const FULL_SHARES: Record<string, (tenants: Tenants) => void | Promise<void>> = 
     await tenants.teach(() => tenants.db("busy").query(SELECT, ["0.1 ms"]));
     queries(12, SELECT, SLOW)(tenants);
   },
-  "slow transactions": (tenants) =>
-    tenants.repeat(12, "busy", (db) => db.transaction((tx) => tx.query(SELECT, [SLOW], PATIENT))),
+  "slow transactions": slowTransactions,
+  "transactions that are known to be slow": async (tenants) => {
+    await tenants.teach(() => tenants.db("busy").query(SELECT, ["200 ms"]));
+    slowTransactions(tenants);
+  },
 };
 
 for (const [title, load] of Object.entries(FULL_SHARES)) {

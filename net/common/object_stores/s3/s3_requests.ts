@@ -145,9 +145,12 @@ export class S3Requests {
     if (isExpected) return result;
     if (status < 300 && error === undefined) {
       const { confirmedBy } = request;
-      if (confirmedBy?.some((name) => decoder.decode(body).includes(name)) ?? true) return result;
+      if (confirmedBy === undefined) return result;
+      // An error can have the same elements. `readError` misses one that is cut off, or follows much padding.
+      const whole = decoder.decode(body);
+      if (!/<Error\b/.test(whole) && confirmedBy.some((name) => whole.includes(name))) return result;
       return {
-        reason: `the store returned ${status} without ${confirmedBy!.join(" or ")}`,
+        reason: `the store returned ${status} without ${confirmedBy.join(" or ")}`,
         isTransient: true,
       };
     }

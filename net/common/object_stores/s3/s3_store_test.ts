@@ -181,6 +181,13 @@ Deno.test("S3Store accepts a multipart confirmation whose root element has anoth
   }
 });
 
+Deno.test("S3Store does not mistake an error that names an ETag for a multipart confirmation", async () => {
+  const error = '<Error><Code>InvalidPart</Code><ETag>"tag"</ETag>';
+  for (const body of [error, `${" ".repeat(100_000)}${error}</Error>`]) {
+    assert.deepEqual(await completeWith(new Response(body), new Response(COMPLETED)), [true, "POST POST"]);
+  }
+});
+
 Deno.test("S3Store abandons a multipart upload after a conflict", async () => {
   const responses = [rejection(409, "ConditionalRequestConflict"), new Response(COMPLETED)];
   assert.match((await completeWith(...responses)).join(), /another request changed .*,POST GET DELETE$/);

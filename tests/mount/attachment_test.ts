@@ -184,6 +184,11 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await site.use(new ShellConnection(`file:${directory}/delete?nolock=1`)).run("SELECT 1");
     await application.kill();
     await rejects(early.run(COUNT), /unable to open/);
+    // A pool's new connection has no lock until its first statement.
+    for (const command of [".connection 2", `.open ${directory}/delete`, ".connection 0"]) {
+      await early.run(command);
+    }
+    await rejects(early.run(COUNT), /unable to open/);
     strictEqual(await sqlite(`${directory}/delete`, "SELECT sum(length(x)) FROM t"), "100000");
   },
 

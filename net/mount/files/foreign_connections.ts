@@ -4,7 +4,7 @@ import type { RangeLock } from "../../../core/mount/range_locks.ts";
 import { Errno, fromRaw, SystemError } from "../system/libc.ts";
 import type { OpenFile } from "./inode.ts";
 import { type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.ts";
-import { isCallOf, processOf } from "./request_origin.ts";
+import { isCallOf, isNewerThanMount, processOf } from "./request_origin.ts";
 
 /**
  * Keeps a connection from the side files of a database that it has not opened through this mount, such as one from
@@ -31,15 +31,17 @@ export class ForeignConnections {
 
   /**
    * Whether a process may roll a journal back without locks, as with `nolock=1`. It must have opened the database
-   * through this mount, and the journal's writer must be gone.
+   * through this mount, and the journal's writer must be gone. A process that is older than the mount never may, because
+   * the request could come from a former connection next to a new one that has not asked for a lock yet.
    */
   mayRecoverWithoutLock(journal: LocalInode, thread: number): boolean {
     const openers = this.#lockless.values().filter(({ inode }) =>
       isDatabaseOf(inode, journal) && inode.locks.writerAt(RESERVED_LOCK) === undefined &&
       inode.locks.writerAt(SHARED_LOCK) === undefined
     ).toArray();
-    const pid = openers.length === 0 || thread === 0 ? 0 : processOf(thread) ?? thread;
-    return openers.some((opener) => isCallOf(pid, opener.thread));
+    const pid = openers.length === 0 ? undefined : processOf(thread);
+    return pid !== undefined && isNewerThanMount(pid) &&
+      openers.some((opener) => isCallOf(pid, opener.thread));
   }
 
   /** Call after each change to a file's locks. */

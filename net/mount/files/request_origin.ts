@@ -31,3 +31,16 @@ export function processOf(thread: number): number | undefined {
     if (!(error instanceof SystemError)) throw error;
   }
 }
+
+/** Returns false if the process has ended, or this process cannot see it. */
+export function isNewerThanMount(pid: number): boolean {
+  // The start time is the 20th field after the command's name, which may contain any character.
+  const startOf = (process: number | "self"): number =>
+    Number(readProcFile(`/proc/${process}/stat`).split(")").at(-1)!.split(" ")[20]);
+  try {
+    return startOf(pid) >= startOf("self");
+  } catch (error) {
+    if (!(error instanceof SystemError)) throw error;
+    return false;
+  }
+}

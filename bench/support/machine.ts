@@ -12,6 +12,9 @@ export interface Machine {
   readonly loadBefore: number;
 }
 
+/** Read at startup, because a benchmark that reports at its end would otherwise show its own load. */
+const LOAD_BEFORE = Math.round((Deno.loadavg()[0] ?? 0) * 10) / 10;
+
 export function describeMachine(): Machine {
   return {
     date: new Date().toISOString().slice(0, 10),
@@ -20,7 +23,7 @@ export function describeMachine(): Machine {
     memoryGib: Math.round(totalmem() / 1024 ** 3),
     system: `${Deno.build.os} ${Deno.osRelease()} ${Deno.build.arch}`,
     deno: Deno.version.deno,
-    loadBefore: Math.round((Deno.loadavg()[0] ?? 0) * 10) / 10,
+    loadBefore: LOAD_BEFORE,
   };
 }
 

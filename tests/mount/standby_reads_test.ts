@@ -78,11 +78,14 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
     }
   },
 
-  async "a listing gives each file the inode number that its status has"({ standby, create }) {
-    await using _writer = (await create("listed.db", MODES.delete))[0];
-    strictEqual(await script(standby.directory, "find . -inum $(stat -c %i listed.db)"), "./listed.db");
-    const listed = "import os; print(all(e.inode() == e.stat().st_ino for e in os.scandir()))";
-    strictEqual(await script(standby.directory, `'${APSW_PYTHON}' -c '${listed}'`), "True");
+  async "a listing gives each file the inode number that its status has"({ owner, standby, create }) {
+    await using _writer = (await create("listed.db", MODES.persist))[0];
+    await settle(owner, standby);
+    for (const name of ["listed.db", "listed.db-journal"]) {
+      strictEqual(await script(standby.directory, `find . -inum $(stat -c %i ${name})`), `./${name}`);
+    }
+    const differing = "import os; print([e.name for e in os.scandir() if e.inode() != e.stat().st_ino])";
+    strictEqual(await script(standby.directory, `'${APSW_PYTHON}' -c '${differing}'`), "[]");
   },
 
   async "a reader keeps its state, and delays only its own database"({ owner, standby, create }) {

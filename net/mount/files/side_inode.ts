@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import { RangeLocks } from "../../../core/mount/range_locks.ts";
 import { walHeaderFor, WalLayout } from "../../../core/mount/sqlite_format/wal_format.ts";
@@ -8,6 +9,12 @@ import type { Inode, OpenFile } from "./inode.ts";
 
 /** SQLite identifies files by their inode numbers, so a side file's must not be one that the disk uses. */
 const FIRST_NUMBER = 1n << 51n;
+const NUMBER_BYTES = 6;
+
+/** Returns a side file's inode number. It depends only on the path, so a listing can give it before any lookup. */
+export function sideNumber(path: RawText): bigint {
+  return FIRST_NUMBER + BigInt(createHash("sha256").update(path).digest().readUIntBE(0, NUMBER_BYTES));
+}
 
 /** Opens the regular file at a path below a directory, without following a link. Returns undefined if there is none. */
 export function openBelow(root: Descriptor, path: RawText, flags: number): Descriptor | undefined {
@@ -31,6 +38,7 @@ export class SideInode implements Inode, OpenFile {
   readonly caching: number = Caching.fresh;
   readonly #root: Descriptor;
   readonly #views: () => CommittedView[];
+  readonly #number: bigint;
   #status: FileStatus;
 
   /**
@@ -46,6 +54,7 @@ export class SideInode implements Inode, OpenFile {
     readonly forget: () => void,
   ) {
     this.#root = root;
+    this.#number = sideNumber(path);
     this.#status = status;
     this.#views = views;
   }
@@ -56,7 +65,7 @@ export class SideInode implements Inode, OpenFile {
     const status = this.#status = file?.status() ?? { ...this.#status, size: 0, blocks: 0 };
     return {
       ...status,
-      inode: FIRST_NUMBER + BigInt(this.id),
+      inode: this.#number,
       size: Math.max(status.size, this.#minimumSize),
     };
   }

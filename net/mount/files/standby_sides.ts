@@ -2,10 +2,10 @@ import { SIDE_SUFFIX } from "../../../core/mount/directory/exclusions.ts";
 import type { CommittedView } from "../../../core/mount/directory/standby/committed_view.ts";
 import { joinPath, type Path } from "../../../core/mount/directory/stored_format.ts";
 import { databaseOf } from "../../../core/mount/directory/unnamed/sqlite_files.ts";
-import type { Descriptor } from "../system/descriptor.ts";
+import { type Descriptor, type DirectoryEntry, Mode } from "../system/descriptor.ts";
 import { Errno, Open, SystemError } from "../system/libc.ts";
 import { identityOf, type Link, type LocalInode, openLink, rawPathOf } from "./local_inode.ts";
-import { openBelow, SideInode } from "./side_inode.ts";
+import { openBelow, SideInode, sideNumber } from "./side_inode.ts";
 
 /** Returns the database files at a path that have SQLite's lock. A replaced file shares its path. */
 type LockedFiles = (database: Path) => { readonly file: LocalInode; readonly view: CommittedView }[];
@@ -30,9 +30,8 @@ export class StandbySides {
    * while such a database is locked.
    */
   find({ parent, name }: Link, newId: () => number): SideInode | undefined {
-    const directory = SIDE_SUFFIX.test(name) ? rawPathOf(parent) : undefined;
-    const path = directory === undefined ? undefined : joinPath(directory, name);
-    if (path === undefined || !this.#isFollowed(path)) return undefined;
+    const path = this.#sidePath({ parent, name });
+    if (path === undefined) return undefined;
     using file = openBelow(this.#root, path, Open.PATH);
     if (file === undefined && hasEntry(parent, name)) return undefined;
     const database = databaseOf(path);
@@ -51,10 +50,23 @@ export class StandbySides {
     return side;
   }
 
+  /** Returns a directory's entry with the inode number that `find` gives it. */
+  listed(parent: LocalInode, entry: DirectoryEntry): DirectoryEntry {
+    const path = entry.type === Mode.FILE >> 12 ? this.#sidePath({ parent, name: entry.name }) : undefined;
+    return path === undefined ? entry : { ...entry, inode: sideNumber(path) };
+  }
+
   /** Whether a WAL index belongs to the file that now has its database's path. */
   isCurrent(index: SideInode): boolean {
     this.#retireIndex(databaseOf(index.path));
     return this.#sides.get(index.path) === index;
+  }
+
+  /** Returns undefined unless the name has a side file's suffix, and is replicated. */
+  #sidePath({ parent, name }: Link): Path | undefined {
+    const directory = SIDE_SUFFIX.test(name) ? rawPathOf(parent) : undefined;
+    const path = directory === undefined ? undefined : joinPath(directory, name);
+    return path !== undefined && this.#isFollowed(path) ? path : undefined;
   }
 
   /** A replacement gets a new index, whose locks are independent of the former file's connections. */

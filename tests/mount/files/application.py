@@ -169,6 +169,8 @@ def verify(events):
     # Lock files are excluded, so a returning machine has its own stale ones, as after a power loss.
     for lock in Path("repository/.git").rglob("*.lock"):
         lock.unlink()
+    # Git leaves this file if it is killed while it packs its references, and then refuses to pack them again.
+    Path("repository/.git/packed-refs.new").unlink(missing_ok=True)
     git("fsck", "--full", "--strict", "--no-dangling")
     assert values("commits") <= set(git("rev-list", "HEAD").split()), "An acknowledged Git commit is missing"
 

@@ -2,6 +2,7 @@ import { deepStrictEqual } from "node:assert/strict";
 
 /** The number of entries in each released section. A new entry belongs under "Unreleased". */
 const ENTRIES = {
+  "0.13.0": 58,
   "0.12.0": 42,
   "0.11.0": 56,
   "0.10.0": 59,

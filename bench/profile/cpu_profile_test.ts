@@ -7,7 +7,11 @@ const frame = (functionName: string, url = "") => ({ functionName, url, lineNumb
 const PROFILE: CpuProfile = {
   nodes: [
     { id: 1, callFrame: frame("(root)"), children: [2, 4, 5, 6] },
-    { id: 2, callFrame: frame("send", "file:///x/net/server/http/response_writer.ts"), children: [3] },
+    {
+      id: 2,
+      callFrame: frame("send", "file:///x/net/server/http/transport/response_writer.ts"),
+      children: [3],
+    },
     { id: 3, callFrame: frame("op_write", "ext:core/01_core.js") },
     { id: 4, callFrame: frame("op_write", "ext:core/01_core.js") },
     { id: 5, callFrame: frame("step", "file:///x/core/raft/raft.ts") },
@@ -42,7 +46,7 @@ Deno.test("timeByStage: recognizes source files at their current paths", () => {
     "core/raft/raft.ts": "Raft",
     "core/log/log.ts": "log",
     "net/peer/wire/frame.ts": "network",
-    "net/server/http/response_writer.ts": "answer",
+    "net/server/http/transport/response_writer.ts": "answer",
   };
   for (const [path, stage] of Object.entries(stages)) {
     const url = new URL(`../../${path}`, import.meta.url);

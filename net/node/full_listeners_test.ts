@@ -10,7 +10,7 @@ import { DqliteServer } from "../protocols/dqlite/server.ts";
 import { PagesServer } from "../protocols/grpsqlite/server.ts";
 import { LineServer } from "../protocols/line/server.ts";
 import { HttpMetrics } from "../server/http/metrics.ts";
-import { HttpServer } from "../server/http/server.ts";
+import { HttpServer } from "../server/http/transport/server.ts";
 
 const [node, clock, hostname] = [new FakeNodeService(), new ManualClock(), "127.0.0.1"];
 const FULL = {

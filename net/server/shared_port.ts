@@ -9,7 +9,7 @@ import type { EngineName } from "../../core/sql/engine.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
 import type { HttpHandler } from "./http/http_message.ts";
 import type { HttpMetrics } from "./http/metrics.ts";
-import type { HttpServer, HttpServerOptions } from "./http/server.ts";
+import type { HttpServer, HttpServerOptions } from "./http/transport/server.ts";
 import { memorySharesOf } from "./node_memory.ts";
 import type { ServeOptions } from "./serve_options.ts";
 import { isOwn } from "./processes/own_requests.ts";

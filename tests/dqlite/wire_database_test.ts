@@ -9,7 +9,7 @@ import { WireDatabase, type WireOptions } from "../../net/client/wire/wire_datab
 import { ResponseType } from "../../net/common/dqlite/response.ts";
 import { createApp } from "../../net/server/http/app.ts";
 import { HttpMetrics } from "../../net/server/http/metrics.ts";
-import { HttpServer } from "../../net/server/http/server.ts";
+import { HttpServer } from "../../net/server/http/transport/server.ts";
 import { deployment } from "../support/module_text.ts";
 import { openAccess } from "../support/open_access.ts";
 import { WireNode } from "./wire_node.ts";

@@ -8,7 +8,7 @@ import {
   isStream,
 } from "../../net/server/http/http_message.ts";
 import { HttpMetrics } from "../../net/server/http/metrics.ts";
-import { HttpServer, type HttpServerLimits } from "../../net/server/http/server.ts";
+import { HttpServer, type HttpServerLimits } from "../../net/server/http/transport/server.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { openAccess } from "./open_access.ts";
 import { FakeNodeService } from "./fake_node_service.ts";

@@ -1,4 +1,4 @@
-import { ChunkedDecoder } from "../../server/http/chunked_decoder.ts";
+import { ChunkedDecoder } from "../../server/http/transport/chunked_decoder.ts";
 
 /** The limit for a response's headers, and for the part of an error's body that is kept. Both are normally tiny. */
 const KEPT_BYTES_MAX = 64 * 1024;

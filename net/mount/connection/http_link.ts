@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { MESSAGE_BYTES_MAX } from "../../common/mount_messages.ts";
 import { type ByteStream, writeAll } from "../../common/tcp/byte_stream.ts";
-import { ChunkedDecoder } from "../../server/http/chunked_decoder.ts";
+import { ChunkedDecoder } from "../../server/http/transport/chunked_decoder.ts";
 import { dial } from "./dial.ts";
 
 export interface LinkResponse {

@@ -1,7 +1,7 @@
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { Metric } from "../../../core/service/cluster.ts";
-import type { HttpServer } from "../http/server.ts";
+import type { HttpServer } from "../http/transport/server.ts";
 import type { ServingPlan } from "./serving_plan.ts";
 import { ProcessCount } from "./process_count.ts";
 import { ServingProcess, type ServingProcessDeps } from "./serving_process.ts";

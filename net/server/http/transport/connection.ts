@@ -1,13 +1,13 @@
-import { Abort } from "../../../core/base/async/abort.ts";
-import { NodeError } from "../../../core/base/errors.ts";
-import type { Milliseconds } from "../../../core/base/ids.ts";
-import { LIMITS } from "../../../core/base/limits.ts";
-import type { CancelSignal, Clock } from "../../../core/base/ports.ts";
-import type { ServedConnection } from "../../common/tcp/acceptor.ts";
-import { ServedSocket } from "./call_socket/served_socket.ts";
+import { Abort } from "../../../../core/base/async/abort.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
+import type { ServedConnection } from "../../../common/tcp/acceptor.ts";
+import { ServedSocket } from "../call_socket/served_socket.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
 import { UpgradedIo } from "./upgraded_io.ts";
-import { errorResponse } from "./error_response.ts";
+import { errorResponse } from "../error_response.ts";
 import {
   findHeadEnd,
   HeadRejected,
@@ -24,11 +24,11 @@ import {
   type HttpResponse,
   isStream,
   type RequestConnection,
-} from "./http_message.ts";
-import type { HttpMetrics } from "./metrics.ts";
+} from "../http_message.ts";
+import type { HttpMetrics } from "../metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
 import { type ResponseFacts, writeResponse } from "./response_writer.ts";
-import { attempt, type MaybePromise } from "../../../core/base/async/maybe_promise.ts";
+import { attempt, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 
 /** The limits for one connection. The defaults are in core/base/limits/requests.ts. */
 export interface ConnectionLimits {

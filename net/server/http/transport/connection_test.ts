@@ -1,5 +1,5 @@
 import { equal } from "node:assert/strict";
-import { serverFixture } from "../../../tests/support/http_fixture.ts";
+import { serverFixture } from "../../../../tests/support/http_fixture.ts";
 
 Deno.test("requests with equal or nearly equal heads keep their own headers and bodies", async () => {
   const fixture = serverFixture(({ headers, body }) => ({

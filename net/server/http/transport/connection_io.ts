@@ -1,7 +1,7 @@
-import { assert } from "../../../core/base/assert.ts";
-import type { Milliseconds } from "../../../core/base/ids.ts";
-import { type ByteStream, closeSocket } from "../../common/tcp/byte_stream.ts";
-import { Deadline } from "../../common/tcp/deadline.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { type ByteStream, closeSocket } from "../../../common/tcp/byte_stream.ts";
+import { Deadline } from "../../../common/tcp/deadline.ts";
 
 /**
  * The phase of a connection determines how a timeout is handled. In `head` and `body`, a timeout interrupts

@@ -1,18 +1,18 @@
-import { NodeError, stackOf } from "../../../core/base/errors.ts";
-import type { Milliseconds } from "../../../core/base/ids.ts";
-import { LIMITS } from "../../../core/base/limits.ts";
-import type { Clock, EventSink } from "../../../core/base/ports.ts";
-import { Acceptor, type ServedConnection } from "../../common/tcp/acceptor.ts";
-import type { ByteStream } from "../../common/tcp/byte_stream.ts";
-import { listen, listenForSharing } from "../../common/tcp/listen.ts";
-import type { BorrowPlaces } from "../../common/tcp/places.ts";
-import { type ReachedLimit, tooManyConnections } from "../../common/tcp/reached_limit.ts";
-import type { PortTls } from "../../common/tcp/tls_connection.ts";
+import { NodeError, stackOf } from "../../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { Clock, EventSink } from "../../../../core/base/ports.ts";
+import { Acceptor, type ServedConnection } from "../../../common/tcp/acceptor.ts";
+import type { ByteStream } from "../../../common/tcp/byte_stream.ts";
+import { listen, listenForSharing } from "../../../common/tcp/listen.ts";
+import type { BorrowPlaces } from "../../../common/tcp/places.ts";
+import { type ReachedLimit, tooManyConnections } from "../../../common/tcp/reached_limit.ts";
+import type { PortTls } from "../../../common/tcp/tls_connection.ts";
 import { type ConnectionLimits, HttpConnection, type HttpConnectionDeps, LINGER_MS } from "./connection.ts";
 import { ConnectionIo } from "./connection_io.ts";
-import { errorResponse } from "./error_response.ts";
-import type { HttpHandler } from "./http_message.ts";
-import type { HttpMetrics } from "./metrics.ts";
+import { errorResponse } from "../error_response.ts";
+import type { HttpHandler } from "../http_message.ts";
+import type { HttpMetrics } from "../metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
 export interface HttpServerLimits extends ConnectionLimits {

@@ -1,8 +1,8 @@
-import { NodeError } from "../../../core/base/errors.ts";
-import type { Milliseconds } from "../../../core/base/ids.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { ChunkedDecoder } from "./chunked_decoder.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
-import type { BodyReader } from "./http_message.ts";
+import type { BodyReader } from "../http_message.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 

@@ -1,7 +1,7 @@
 import type { ConnectionIo } from "./connection_io.ts";
 import type { HttpVersion } from "./head_parser.ts";
-import { bodyLength, type HttpResponse, isStream, type StreamBody } from "./http_message.ts";
-import { pooledBytes } from "../../../core/base/collections/byte_pool.ts";
+import { bodyLength, type HttpResponse, isStream, type StreamBody } from "../http_message.ts";
+import { pooledBytes } from "../../../../core/base/collections/byte_pool.ts";
 
 const STATUS_TEXT: Readonly<Record<number, string>> = {
   200: "OK",

@@ -6,7 +6,7 @@
  * - both of those headers in one request
  */
 import { Buffer } from "node:buffer";
-import { DIRECT_HEADER } from "../../common/call_messages.ts";
+import { DIRECT_HEADER } from "../../../common/call_messages.ts";
 
 /** The declared body length, or `chunked`. */
 type BodyFraming = number | "chunked";

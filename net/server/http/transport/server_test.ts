@@ -1,10 +1,10 @@
 /** Tests the server over loopback sockets, with a raw client and a manual clock. */
 import assert from "node:assert/strict";
-import { LIMITS } from "../../../core/base/limits.ts";
-import { ErrorResponse } from "../api/response_schemas.ts";
-import { type RawClient, type RawResponse, serverFixture } from "../../../tests/support/http_fixture.ts";
-import { advanceUntil, until, untilIoSettles, within } from "../../../tests/support/waits.ts";
-import type { HttpHandler, HttpRequest } from "./http_message.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import { ErrorResponse } from "../../api/response_schemas.ts";
+import { type RawClient, type RawResponse, serverFixture } from "../../../../tests/support/http_fixture.ts";
+import { advanceUntil, until, untilIoSettles, within } from "../../../../tests/support/waits.ts";
+import type { HttpHandler, HttpRequest } from "../http_message.ts";
 
 type Fixture = ReturnType<typeof serverFixture>;
 

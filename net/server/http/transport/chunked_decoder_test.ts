@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { NodeError } from "../../../core/base/errors.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
 import { ChunkedDecoder } from "./chunked_decoder.ts";
 
 const bytesOf = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));

@@ -1,6 +1,6 @@
-import { LIMITS } from "../../../core/base/limits.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
 import type { ConnectionIo } from "./connection_io.ts";
-import type { UpgradedConnection } from "./http_message.ts";
+import type { UpgradedConnection } from "../http_message.ts";
 
 /** How long a rejected client may keep sending before its socket is closed. */
 const LINGER_MS = 2_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { HttpMetrics } from "./metrics.ts";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { HttpMetrics } from "../metrics.ts";
 import { HttpServer } from "./server.ts";
 
 Deno.test("every connection in a burst over the per-address limit gets an error that names it", async () => {

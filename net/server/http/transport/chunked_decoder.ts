@@ -1,4 +1,4 @@
-import { NodeError } from "../../../core/base/errors.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
 
 const CR = 0x0d;
 const LF = 0x0a;

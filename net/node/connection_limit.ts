@@ -2,7 +2,7 @@ import { connectionCountOf } from "../../core/base/resources/buffer_limits.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import type { ConsoleEvents } from "../../core/host/console_events.ts";
 import { countFreeFiles } from "../../core/host/open_files.ts";
-import { memorySharesOf } from "../server/node_memory.ts";
+import { memorySharesOf } from "./node_memory.ts";
 import type { ServeOptions } from "../server/serve_options.ts";
 
 /**

@@ -86,7 +86,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/console/": "clients/console cluster/browser_calls",
   "net/embedded/": "embedded/",
   "net/mount/": "mount/ cluster/mount_",
-  "net/node/": "cluster/bootstrap cluster/serving_ cluster/shutdown clients/restarts embedded/",
+  "net/node/":
+    "cluster/bootstrap cluster/limits cluster/serving_ cluster/shutdown clients/restarts embedded/",
   "net/options/": "net/cli/ cluster/older_clients cluster/upgrade_lenient",
   "net/peer/": "contracts/ cluster/member_tls cluster/secrets cluster/upgrade_simultaneous",
   "net/protocols/dqlite/": "dqlite/ clients/values",

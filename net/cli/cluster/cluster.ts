@@ -8,7 +8,7 @@ import {
 } from "../../options/node/node_options.ts";
 import { type NodeTuning, type StartWarning } from "../../server/serve_options.ts";
 import { SafetyChecks } from "../../options/node/older_directory.ts";
-import { checkArchive } from "../../server/open_archive.ts";
+import { checkArchive } from "../../options/node/check_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../../options/node/port_options.ts";
 import { OLD_CLUSTER_OPTIONS } from "../../options/old_options.ts";
 import { CONFIG } from "../../options/shared_options.ts";

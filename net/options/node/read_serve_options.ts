@@ -17,7 +17,7 @@ import { UsageError } from "../../common/usage_error.ts";
 import { memberTraits } from "./member_traits.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning } from "./node_options.ts";
 import { SafetyChecks } from "./older_directory.ts";
-import { checkArchive } from "../../server/open_archive.ts";
+import { checkArchive } from "./check_archive.ts";
 import {
   checkListeners,
   type ClientAccess,

@@ -8,8 +8,8 @@ import { cacheBytesMax, openBytesPerProcess } from "../../core/executor/executor
 import { SESSION_BYTES_DEFAULT } from "../../core/executor/process/open_sessions.ts";
 import { EXTRA_MAX } from "../../core/executor/pool/slots.ts";
 import { DEFAULT_SESSION_LIMITS } from "../../core/sql/session_limits.ts";
-import type { NodeTuning } from "./serve_options.ts";
-import { servingPlan } from "./processes/serving_plan.ts";
+import type { NodeTuning } from "../server/serve_options.ts";
+import { servingPlan } from "../server/processes/serving_plan.ts";
 
 /**
  * The upper limit for the default number of readers. Each reader uses about 50 MiB. Without this limit, a

@@ -1,15 +1,13 @@
-import { resolve } from "node:path";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import { bufferLimits } from "../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import type { EventSink } from "../../core/base/ports.ts";
 import { messageOf } from "../../core/base/thrown.ts";
-import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
 import { UsageError } from "../common/usage_error.ts";
 import { VolumeGuard } from "./volume_guard.ts";
 import { memorySharesOf } from "./node_memory.ts";
-import type { NodeTuning } from "./serve_options.ts";
+import type { NodeTuning } from "../server/serve_options.ts";
 
 interface OpenArchive {
   readonly options: { readonly archive?: ArchiveOptions };
@@ -52,27 +50,6 @@ export async function openArchive(
       close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node is stopping`)),
     };
   } catch (cause) {
-    throw asUsageError(cause);
+    throw new UsageError(messageOf(cause), { cause });
   }
-}
-
-/**
- * Throws UsageError if the archive URL is invalid or points into the data directory. This check needs no
- * credentials.
- */
-export function checkArchive({ archive: url }: NodeTuning, dataDirectory: string): void {
-  if (url === undefined) return;
-  try {
-    const place = archivePlace(url);
-    if (!("directory" in place) || !`${place.directory}/`.startsWith(`${resolve(dataDirectory)}/`)) return;
-  } catch (cause) {
-    throw asUsageError(cause);
-  }
-  throw new UsageError(
-    `Cannot use "${url}" as an archive: it would be lost with the data directory ${dataDirectory}; choose a directory outside it`,
-  );
-}
-
-function asUsageError(cause: unknown): UsageError {
-  return new UsageError(messageOf(cause), { cause });
 }

@@ -7,22 +7,22 @@ import type { ExecutorFile } from "../../core/host/executor/executor_file.ts";
 import { containerMemoryBytes } from "../../core/host/process_memory.ts";
 import type { EngineName } from "../../core/sql/engine.ts";
 import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
-import type { HttpHandler } from "./http/http_message.ts";
-import type { HttpMetrics } from "./http/metrics.ts";
-import type { HttpServer, HttpServerOptions } from "./http/transport/server.ts";
+import type { HttpHandler } from "../server/http/http_message.ts";
+import type { HttpMetrics } from "../server/http/metrics.ts";
+import type { HttpServer, HttpServerOptions } from "../server/http/transport/server.ts";
 import { memorySharesOf } from "./node_memory.ts";
-import type { ServeOptions } from "./serve_options.ts";
-import { isOwn } from "./processes/own_requests.ts";
-import { PlacePool } from "./processes/place_pool.ts";
-import { threadCpuMs } from "./processes/process_count.ts";
+import type { ServeOptions } from "../server/serve_options.ts";
+import { isOwn } from "../server/processes/own_requests.ts";
+import { PlacePool } from "../server/processes/place_pool.ts";
+import { threadCpuMs } from "../server/processes/process_count.ts";
 import {
   SERVING_SESSION_BYTES,
   type ServingPlan,
   servingPlan,
   THIS_MACHINE,
-} from "./processes/serving_plan.ts";
-import { ServingPool, type ServingPoolDeps } from "./processes/serving_pool.ts";
-import { startServing } from "./processes/start_serving.ts";
+} from "../server/processes/serving_plan.ts";
+import { ServingPool, type ServingPoolDeps } from "../server/processes/serving_pool.ts";
+import { startServing } from "../server/processes/start_serving.ts";
 
 /** What serving processes have in common with executors. */
 export interface ChildSettings {

@@ -6,7 +6,7 @@ import { archivePlace } from "../common/object_stores/archive_place.ts";
 import type { StoreDeps } from "../common/object_stores/store_deps.ts";
 import { UsageError } from "../common/usage_error.ts";
 import { VolumeGuard } from "./volume_guard.ts";
-import type { NodeTuning } from "./serve_options.ts";
+import type { NodeTuning } from "../server/serve_options.ts";
 
 interface OpenFleet {
   readonly options: { readonly fleet?: FleetOptions };

@@ -7,7 +7,7 @@ import { serveOptionsOf } from "../options/node/read_serve_options.ts";
 import { CLUSTER } from "./cluster/cluster.ts";
 import { SHELL } from "./shell/shell.ts";
 import { STATUS } from "./admin/status.ts";
-import { LOAD } from "./backup/load.ts";
+import { LOAD } from "./load/load.ts";
 import { DEMO } from "./demo/demo.ts";
 import { MEMBER } from "./admin/member.ts";
 

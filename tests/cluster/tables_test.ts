@@ -2,8 +2,8 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { gzipSync } from "node:zlib";
-import { tablePages } from "../../net/cli/tables/write_export.ts";
-import type { ExportOptions } from "../../net/cli/tables/export.ts";
+import { tablePages } from "../../net/cli/export/write_export.ts";
+import type { ExportOptions } from "../../net/cli/export/export.ts";
 import { connect, type Database } from "../../net/client/mod.ts";
 import { sharedCluster } from "./shared_cluster.ts";
 import { walraft } from "./run_walraft.ts";

@@ -14,6 +14,7 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "core/sql/rebuilds": [],
   "core/executor/spool": [],
   "net/cli/backup": [],
+  "net/cli/load": [],
   "net/client/calls": [],
   "net/client/orm": [],
   "net/client/streams": [],
@@ -34,6 +35,7 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "net/server/http/call_socket": [],
   "net/server/relay": [],
   "net/protocols/mysql/session": [],
+  "net/protocols/mysql/locks": ["net/protocols/mysql/session"],
 };
 
 /** Returns the test files and directories that must catch a bug in this source file. */

@@ -5,7 +5,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { runRestore } from "./copy_databases.ts";
-import { runLoad } from "./load_file.ts";
+import { runLoad } from "../load/load_file.ts";
 
 interface Scene extends Pick<ClientCluster, "client" | "cluster"> {
   readonly directory: string;

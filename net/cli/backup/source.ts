@@ -2,7 +2,7 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { standardStreamOf } from "../../common/special_files.ts";
 import type { CommandContext } from "../command.ts";
-import { createUnlinkedFile } from "../tables/spool.ts";
+import { createUnlinkedFile } from "../export/spool.ts";
 import { openStream, readChunks, writeChunks } from "./file_stream.ts";
 import { FIRST_PAGE_BYTES_MAX } from "../../common/lacks_tables.ts";
 import { HEADER_BYTES, isSqliteFile } from "./sqlite_file.ts";

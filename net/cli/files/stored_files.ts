@@ -11,7 +11,7 @@ import {
 import { isWalraftError, type SqlRowArray } from "../../client/mod.ts";
 import type { StateOptions } from "../backup/file_options.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
-import { withCopy } from "../tables/copied_database.ts";
+import { withCopy } from "../export/copied_database.ts";
 import { MOUNT_MARK } from "../../../core/sql_text/statement_options.ts";
 
 export interface SourceOptions extends StateOptions, Pick<ConnectionOptions, "timeoutMs"> {

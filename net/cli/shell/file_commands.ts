@@ -1,10 +1,10 @@
 /** The dot commands that read and write files. */
 import { standardStreamOf } from "../../common/special_files.ts";
 import { saveDatabase, targetName } from "../backup/save_database.ts";
-import { decodeScript } from "../scripts/decode_script.ts";
+import { decodeScript } from "../load/scripts/decode_script.ts";
 import { formatBytes } from "../../common/table_format.ts";
-import { withCopy } from "../tables/copied_database.ts";
-import { dumpDatabase } from "../tables/dump_database.ts";
+import { withCopy } from "../export/copied_database.ts";
+import { dumpDatabase } from "../export/dump_database.ts";
 import { type DotCommands, required } from "./dot_command.ts";
 import { importFile } from "./import_command.ts";
 import type { ShellSession } from "./shell_session.ts";

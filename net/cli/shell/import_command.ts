@@ -3,8 +3,8 @@ import { readTable } from "../../tabular/target_table.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { openSource } from "../backup/source.ts";
 import { OptionReader } from "../../options/option_reader.ts";
-import { loadTable } from "../tables/load_table.ts";
-import { READ_OPTIONS, toReadOptions } from "../tables/table_options.ts";
+import { loadTable } from "../load/tables/load_table.ts";
+import { READ_OPTIONS, toReadOptions } from "../load/tables/table_options.ts";
 import type { ShellSession } from "./shell_session.ts";
 import { importInside, importOutside } from "./transaction_import.ts";
 

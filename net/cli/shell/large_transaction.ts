@@ -11,7 +11,7 @@ import { invalidArgument } from "../../client/walraft_error.ts";
 import { openStream } from "../backup/file_stream.ts";
 import { explainUnknownOutcome } from "../backup/unknown_outcome.ts";
 import { checkStillEmpty, findContent } from "../backup/upload.ts";
-import { PrivateDatabase } from "../scripts/private_database.ts";
+import { PrivateDatabase } from "../load/scripts/private_database.ts";
 
 /** Returns undefined if the database has tables. */
 export async function openLarge(

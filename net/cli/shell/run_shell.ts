@@ -3,7 +3,7 @@ import type { ClientContext, ConnectionOptions } from "../connection/client_comm
 import { describeError } from "../terminal/describe_error.ts";
 import { defaultHistoryFile, readHistory, writeHistory } from "./history_file.ts";
 import { type LineEditor, terminalEditor } from "./line_editor.ts";
-import { decodeScript } from "../scripts/decode_script.ts";
+import { decodeScript } from "../load/scripts/decode_script.ts";
 import type { ShellOptions } from "./shell.ts";
 import { ShellSession } from "./shell_session.ts";
 import { complete } from "./tab_completion.ts";

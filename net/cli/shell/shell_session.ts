@@ -19,13 +19,13 @@ import {
 import { withMessage } from "../../client/walraft_error.ts";
 import { toHranaStatement, toStatementResult } from "../../client/transactions/hrana_values.ts";
 import { REQUEST } from "../connection/client_command.ts";
-import { isVacuum } from "../scripts/skipped_statements.ts";
+import { isVacuum } from "../load/scripts/skipped_statements.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { isDotCommand, runDotCommand } from "./dot_commands.ts";
 import { caretHint } from "./error_hint.ts";
 import { type Input, type Output, ReaderGone } from "../terminal/output.ts";
-import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../scripts/script_origin.ts";
-import { ScriptTranslator } from "../scripts/script_translator.ts";
+import { adviceFor, adviceForError, ORIGIN_CHARACTERS_MAX } from "../load/scripts/script_origin.ts";
+import { ScriptTranslator } from "../load/scripts/script_translator.ts";
 import { requireWhere } from "../../common/change_guard.ts";
 import { keywordOf, StatementScanner, type StatementText } from "../../../core/sql_text/statements.ts";
 import { ResultPrinter, type ShellStatement } from "./result_printer.ts";

@@ -1,0 +1,93 @@
+import { deepEqual, rejects } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { capturedContext } from "../../../tests/support/captured_context.ts";
+import { buildNativeFile } from "./load_script.ts";
+import { openSource } from "../backup/source.ts";
+
+/** Loads a script, and returns the values in the table `book`. */
+async function loaded(
+  script: string,
+  from: "file" | "pipe" = "file",
+  isUpgraded = false,
+): Promise<unknown[]> {
+  const directory = await Deno.makeTempDir();
+  try {
+    const context = capturedContext();
+    const input = { ...context.input, bytes: () => new Blob([script]).stream() };
+    await Deno.writeTextFile(`${directory}/a.sql`, script);
+    const source = await openSource(from === "pipe" ? "-" : `${directory}/a.sql`, { ...context, input });
+    await buildNativeFile(source, `${directory}/a.db`, context, () => Promise.resolve(isUpgraded));
+    using db = new DatabaseSync(`${directory}/a.db`);
+    return db.prepare("SELECT author FROM book").all().map(({ author }) => author);
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+const TABLES = `CREATE TABLE author (id INTEGER PRIMARY KEY); INSERT INTO author VALUES (1), (2), (3);
+  CREATE TABLE book (author REFERENCES author ON DELETE CASCADE);`;
+const add = (author: number | string): string => `INSERT INTO book VALUES (${author});`;
+
+Deno.test("a script can roll back a transaction in which foreign keys were switched", async () => {
+  for (
+    const change of [
+      "CREATE TABLE c (a REFERENCES missing); INSERT INTO c VALUES (1); PRAGMA foreign_key_check(c);",
+      "DROP TABLE author;",
+      "ALTER TABLE author RENAME TO writer;",
+      "PRAGMA user_version = 1; PRAGMA foreign_keys = OFF; DELETE FROM author; PRAGMA foreign_keys = ON;",
+      add(`'${"x".repeat(270_000)}'`),
+    ]
+  ) {
+    const undone = add(3) + change;
+    for (
+      const [from, body] of [
+        [
+          "pipe",
+          `${add(1)} BEGIN; ${undone} ROLLBACK; BEGIN; SAVEPOINT s; ${undone} ROLLBACK TO s; ROLLBACK;`,
+        ],
+        ["file", `BEGIN; ${add(1)} SAVEPOINT s; ${undone} ROLLBACK TO S; ${undone} ROLLBACK TO s; COMMIT;`],
+        [
+          "file",
+          `SAVEPOINT s; ${add(3)} SAVEPOINT s; ${undone} RELEASE s; ROLLBACK TO s; ${add(1)} RELEASE s;`,
+        ],
+      ] as const
+    ) {
+      const script = `${TABLES} ${add(2)} ${body} DELETE FROM author WHERE id = 2`;
+      deepEqual(await loaded(script, from), [1], body.slice(0, 200));
+    }
+  }
+});
+
+Deno.test("a script that is rerun keeps its settings and reports later errors", async () => {
+  const script = `${TABLES} BEGIN; ${add(3)} DROP TABLE author; PRAGMA case_sensitive_like = ON; ROLLBACK;\n`;
+  deepEqual(await loaded(script + add("'a' LIKE 'A'")), [0]);
+  await rejects(loaded(`${script} ROLLBACK TO s`), /a\.sql:3: no such savepoint/);
+});
+
+Deno.test("a script's local time is UTC, as on a node", async () => {
+  const zone = Deno.env.get("TZ");
+  Deno.env.set("TZ", "JST-9");
+  try {
+    deepEqual(await loaded(TABLES + add("time('2024-01-01 12:00', 'localtime')")), ["12:00:00"]);
+  } finally {
+    if (zone === undefined) Deno.env.delete("TZ");
+    else Deno.env.set("TZ", zone);
+  }
+});
+
+Deno.test("for an upgraded cluster, a script follows SQLite's foreign key rules", async () => {
+  for (
+    const [before, inside, expected] of [["ON", "OFF", [[1], []]], ["OFF", "ON", [[1], [1]]], ["", "ON", [
+      [],
+      [
+        1,
+      ],
+    ]]]
+  ) {
+    const script = `${before && `PRAGMA foreign_keys = ${before};`} CREATE TABLE author (id PRIMARY KEY);
+      CREATE TABLE book (author REFERENCES author ON DELETE CASCADE);
+      INSERT INTO author VALUES (1); INSERT INTO book VALUES (1);
+      BEGIN; PRAGMA foreign_keys = ${inside}; DELETE FROM author; COMMIT`;
+    deepEqual([await loaded(script), await loaded(script, "file", true)], expected);
+  }
+});

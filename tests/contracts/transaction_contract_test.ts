@@ -6,7 +6,7 @@ import type { Node } from "../../core/node/node.ts";
 import type { Transaction, TransactionOptions } from "../../core/service/sql.ts";
 import { TemporaryNames } from "../../core/sql_text/temporary_names.ts";
 import { ADMIN } from "../../net/common/principal.ts";
-import { DatabaseLock } from "../../net/protocols/mysql/session/database_lock.ts";
+import { DatabaseLock } from "../../net/protocols/mysql/locks/database_lock.ts";
 import { grantedNode } from "../../net/server/access/granted_node.ts";
 import { ScriptTransaction } from "../../net/server/sessions/script_transaction.ts";
 import { UncheckedTransaction } from "../../net/server/sessions/unchecked_transaction.ts";

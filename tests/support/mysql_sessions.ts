@@ -11,8 +11,8 @@ import { PayloadReader } from "../../net/protocols/mysql/packets/payload_reader.
 import { Capability, Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { Reply } from "../../net/protocols/mysql/packets/reply.ts";
 import { NULL_VALUE } from "../../net/protocols/mysql/packets/result_writer.ts";
-import { NamedLocks } from "../../net/protocols/mysql/session/named_locks.ts";
-import { ReadLocks } from "../../net/protocols/mysql/session/read_locks.ts";
+import { NamedLocks } from "../../net/protocols/mysql/locks/named_locks.ts";
+import { ReadLocks } from "../../net/protocols/mysql/locks/read_locks.ts";
 import { ClientMemory } from "../../net/server/sessions/client_memory.ts";
 import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
 import { openAccess } from "./open_access.ts";

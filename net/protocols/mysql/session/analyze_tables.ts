@@ -9,7 +9,7 @@ import { only } from "../sql/client_statement.ts";
 import type { Analysis, NotAnalyzed } from "../sql/forms/maintenance.ts";
 import { quotedName } from "../sql/literals.ts";
 import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
-import { FlushLockHeld } from "./flush_locks.ts";
+import { FlushLockHeld } from "../locks/flush_locks.ts";
 import { withinWait } from "./writer_wait.ts";
 
 type Deps = Pick<ClientTransactionsDeps, "principal"> & {

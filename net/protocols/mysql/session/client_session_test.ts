@@ -7,8 +7,8 @@ import { ClientMemory } from "../../../server/sessions/client_memory.ts";
 import { Accounts } from "../accounts.ts";
 import { PreparedStatement } from "../sql/prepared_statement.ts";
 import { ClientSession } from "./client_session.ts";
-import { NamedLocks } from "./named_locks.ts";
-import { ReadLocks } from "./read_locks.ts";
+import { NamedLocks } from "../locks/named_locks.ts";
+import { ReadLocks } from "../locks/read_locks.ts";
 
 Deno.test("a transaction's short query returns synchronously, and still checks the token", async () => {
   const cluster = await NodeCluster.start(1);

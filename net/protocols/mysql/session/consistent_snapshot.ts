@@ -8,7 +8,7 @@ import type { FleetAccess } from "../../../server/access/fleet_access.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
-import type { Present, ReadLock } from "./read_locks.ts";
+import type { Present, ReadLock } from "../locks/read_locks.ts";
 
 export type SnapshotNode = Pick<NodeService, "hasFleetStore" | "changeIndex" | "locate">;
 

@@ -10,7 +10,7 @@ import { isSystemSchema } from "../sql/server_tables.ts";
 import type { Warning } from "../values/assignment.ts";
 import { ConsistentSnapshot, type MayRead, type SnapshotNode } from "./consistent_snapshot.ts";
 import { OtherReads } from "./other_reads.ts";
-import type { ReadLock, ReadLocks } from "./read_locks.ts";
+import type { ReadLock, ReadLocks } from "../locks/read_locks.ts";
 import { mayReadTables } from "./read_tables.ts";
 
 export interface SessionSnapshotsDeps {

@@ -9,7 +9,7 @@ import { NAME_LENGTH_MAX, NOT_CALLED, type ReachedCall, reachedCall } from "../s
 import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
 import type { Warning } from "../values/assignment.ts";
-import { whenBlocked, type WriterWait } from "./writer_wait.ts";
+import { whenBlocked, type WriterWait } from "../session/writer_wait.ts";
 
 export interface LockContext {
   /** The parameter values that the client sent. */

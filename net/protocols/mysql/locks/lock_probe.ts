@@ -4,8 +4,8 @@ import { type ReachedCall, reachedCall } from "../sql/lock_calls.ts";
 import { valuesOf } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
 import { needsTranslation } from "../tables/changed_tables.ts";
-import type { Invocation, SqliteRunner } from "./sqlite_runner.ts";
-import { withinWait } from "./writer_wait.ts";
+import type { Invocation, SqliteRunner } from "../session/sqlite_runner.ts";
+import { withinWait } from "../session/writer_wait.ts";
 
 /**
  * Runs a statement outside the client's transaction, and discards its result and changes.

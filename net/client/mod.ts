@@ -87,7 +87,7 @@ export type {
   Compatibility,
   CompatibilityChange,
   DatabaseCompatibility,
-} from "../common/compatibility_table.ts";
+} from "../../core/base/tables/compatibility_table.ts";
 export type { DatabaseLocation, FleetCluster, FleetInfo } from "./cluster/fleet_types.ts";
 export type { Health, Trouble } from "./cluster/health.ts";
 export type {

@@ -6,7 +6,7 @@ import type { Disk } from "../../core/base/ports.ts";
 import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../core/base/settings.ts";
 import { readWholeFile } from "../../core/log/replace_file.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
-import type { CompatibilityChange } from "../common/compatibility_table.ts";
+import type { CompatibilityChange } from "../../core/base/tables/compatibility_table.ts";
 import { TABLE_MARKER } from "../protocols/mysql/sql/table_facts.ts";
 
 /** Each release, with a peer feature that the next release added. */

@@ -1,7 +1,7 @@
 /** Tests the links between two clusters over TLS, with a dqlite client that has a certificate. */
 import { deepStrictEqual, equal, match } from "node:assert/strict";
 import { RELAY_PATH, RELAY_PROTOCOL } from "../../net/server/relay/relay_protocol.ts";
-import { trustingFetch } from "../../net/common/trusting_fetch.ts";
+import { trustingFetch } from "../../net/common/fetch/trusting_fetch.ts";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";

@@ -6,7 +6,7 @@ import {
   compatibilityOf,
   compatibilityWrites,
   SELECT_COMPATIBILITY,
-} from "../../net/common/compatibility_table.ts";
+} from "../../core/base/tables/compatibility_table.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 
 Deno.test("a cluster ID shows whether 0.5 bootstrapped the cluster, even after a recovery", () => {

@@ -11,7 +11,7 @@ import { emptyDatabasePage } from "../../core/pages/database_header.ts";
 import { addMark } from "../../core/pages/external_mark.ts";
 import type { Mounts } from "../../core/service/mounts.ts";
 import { encodeMessage } from "../../net/common/mount_messages.ts";
-import { TRANSIENT_TABLES } from "../../net/common/transient_tables.ts";
+import { TRANSIENT_TABLES } from "../../core/base/tables/transient_tables.ts";
 import { MountRoutes } from "../../net/protocols/mount/mount_routes.ts";
 import { appFixture, bodyBytes, request } from "../support/http_fixture.ts";
 import { directoryRequest, RECORD } from "../support/mounted_file.ts";

@@ -1,6 +1,6 @@
 import { deepStrictEqual, notDeepStrictEqual, strictEqual } from "node:assert/strict";
 import { AS_ROWS, SETTINGS_DATABASE } from "../../core/base/settings.ts";
-import { compatibilityWrites } from "../../net/common/compatibility_table.ts";
+import { compatibilityWrites } from "../../core/base/tables/compatibility_table.ts";
 import type { WireNode } from "../dqlite/wire_node.ts";
 import { PacketClient, type Result } from "./packet_client.ts";
 import { withServer } from "./with_server.ts";

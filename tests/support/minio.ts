@@ -1,5 +1,5 @@
 /** Runs MinIO locally, for tests that need a real object store. */
-import { type TrustingFetch, trustingFetch } from "../../net/common/trusting_fetch.ts";
+import { type TrustingFetch, trustingFetch } from "../../net/common/fetch/trusting_fetch.ts";
 import { freePorts } from "./free_ports.ts";
 import { isMissing } from "./installed_program.ts";
 

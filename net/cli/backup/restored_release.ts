@@ -9,7 +9,7 @@ import {
   isAtLeast,
   KEPT_RELEASES,
   type KeptRelease,
-} from "../../common/compatibility_table.ts";
+} from "../../../core/base/tables/compatibility_table.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { ownClusterOf } from "./fleet_backup.ts";
 import { statOf } from "./file_stream.ts";

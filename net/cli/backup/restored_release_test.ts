@@ -2,7 +2,7 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
-import type { KeptRelease } from "../../common/compatibility_table.ts";
+import type { KeptRelease } from "../../../core/base/tables/compatibility_table.ts";
 import { releaseIn, restoreRelease, savedRelease } from "./restored_release.ts";
 
 const TABLE = 'CREATE TABLE t (at TIMESTAMP NULL,\nCONSTRAINT "walraft mysql 1" CHECK (1))';

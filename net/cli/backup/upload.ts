@@ -4,7 +4,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError } from "../../client/mod.ts";
 import type { CommandContext } from "../command.ts";
 import { formatBytes, visible } from "../../common/table_format.ts";
-import { TRANSIENT_TABLES } from "../../common/transient_tables.ts";
+import { TRANSIENT_TABLES } from "../../../core/base/tables/transient_tables.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 import { checkForkLog, forkModeOf } from "./fork_logs.ts";
 import { checkNoLeftovers } from "./leftovers.ts";

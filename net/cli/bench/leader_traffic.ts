@@ -1,6 +1,6 @@
 /** Measures the bytes between nodes at the leader, through which all replication passes. */
-import { outgoingFetch } from "../../common/proxy_bypass.ts";
-import { trustingFetch } from "../../common/trusting_fetch.ts";
+import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
+import { trustingFetch } from "../../common/fetch/trusting_fetch.ts";
 import type { ConnectionOptions } from "../connection/client_command.ts";
 import type { Measurement } from "./bench_report.ts";
 

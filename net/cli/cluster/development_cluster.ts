@@ -1,5 +1,5 @@
 import { type Client, connect } from "../../client/mod.ts";
-import { outgoingFetch } from "../../common/proxy_bypass.ts";
+import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
 import { ChildNode } from "./child_node.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { nodeEnvironment, type PlannedNode, planNodes } from "./cluster_plan.ts";

@@ -5,7 +5,7 @@
 import { LONGEST_MS } from "../../client/calls/long_call.ts";
 import { DEFAULTS } from "../../client/client.ts";
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
-import { outgoingFetch } from "../../common/proxy_bypass.ts";
+import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
 import {
   type Arguments,
   type Command,
@@ -18,7 +18,7 @@ import type { OptionReader } from "../../options/option_reader.ts";
 import type { OptionSpec } from "../../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../../options/shared_options.ts";
 import type { TokenFile } from "../../common/token_file.ts";
-import { trustingFetch } from "../../common/trusting_fetch.ts";
+import { trustingFetch } from "../../common/fetch/trusting_fetch.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { untilFirstResponse } from "./first_response.ts";

@@ -1,5 +1,5 @@
 import { connect } from "../../client/mod.ts";
-import { outgoingFetch } from "../../common/proxy_bypass.ts";
+import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
 import { type DevelopmentCluster, sleep } from "../cluster/development_cluster.ts";
 
 interface LeaderLoss {

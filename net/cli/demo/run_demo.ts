@@ -1,5 +1,5 @@
 import { connect, type Database } from "../../client/mod.ts";
-import { outgoingFetch } from "../../common/proxy_bypass.ts";
+import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
 import { openStream } from "../backup/file_stream.ts";
 import type { ClusterOptions } from "../cluster/cluster.ts";
 import { DevelopmentCluster } from "../cluster/development_cluster.ts";

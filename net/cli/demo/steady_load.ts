@@ -1,5 +1,5 @@
 import { connect, type Database } from "../../client/mod.ts";
-import { outgoingFetch } from "../../common/proxy_bypass.ts";
+import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
 import { sleep } from "../cluster/development_cluster.ts";
 
 /** The pause between rounds. The load is enough to show in charts without straining a laptop. */

@@ -5,7 +5,7 @@ import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import { toNodeUrl } from "../../client/calls/topology.ts";
 import { writeSettings } from "../../client/cluster/settings_rows.ts";
 import { type FleetCluster, isWalraftError } from "../../client/mod.ts";
-import { compatibilityWrites } from "../../common/compatibility_table.ts";
+import { compatibilityWrites } from "../../../core/base/tables/compatibility_table.ts";
 import { CLUSTER_URLS_MAX } from "../../common/fleet_names.ts";
 import { isUnfinished } from "../backup/archive/unfinished_restore.ts";
 import { type ConnectionOptions, openClient } from "../connection/client_command.ts";

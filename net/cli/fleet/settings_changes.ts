@@ -12,7 +12,7 @@ import {
   COMPATIBILITY_TABLES,
   compatibilityOf,
   compatibilityWrites,
-} from "../../common/compatibility_table.ts";
+} from "../../../core/base/tables/compatibility_table.ts";
 import { type DatabaseSettings, fieldsIn, REPLACED } from "./database_settings.ts";
 import { accountsProblem } from "./differing_accounts.ts";
 

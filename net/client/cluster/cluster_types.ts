@@ -1,5 +1,8 @@
 /** Types and parsers for responses about databases and the cluster. */
-import { compatibilityOf, type DatabaseCompatibility } from "../../common/compatibility_table.ts";
+import {
+  compatibilityOf,
+  type DatabaseCompatibility,
+} from "../../../core/base/tables/compatibility_table.ts";
 
 export interface DatabaseInfo {
   readonly name: string;

@@ -2,7 +2,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { SettingsNode } from "../../../tests/support/settings_node.ts";
-import { compatibilityWrites } from "../../common/compatibility_table.ts";
+import { compatibilityWrites } from "../../../core/base/tables/compatibility_table.ts";
 import { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 import { errorStyleOf } from "./error_styles.ts";
 import { toHranaError } from "./errors.ts";

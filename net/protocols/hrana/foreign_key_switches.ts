@@ -6,7 +6,7 @@ import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Statement } from "../../../core/sql/values.ts";
-import { TRANSIENT_TABLES } from "../../common/transient_tables.ts";
+import { TRANSIENT_TABLES } from "../../../core/base/tables/transient_tables.ts";
 
 /** `other` covers `@libsql/client` and every client that does not identify itself. */
 const DRIVERS = ["replica", "python", "go", "other"] as const;

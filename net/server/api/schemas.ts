@@ -18,7 +18,7 @@ import {
   MYSQL_DIALECTS,
   MYSQL_UNMARKED_TABLES,
   SQL_MODE_RULE,
-} from "../../common/compatibility_table.ts";
+} from "../../../core/base/tables/compatibility_table.ts";
 import { Value } from "./response_schemas.ts";
 import { ParameterRejected, toSqlParameters } from "./parameters.ts";
 

@@ -5,7 +5,7 @@ import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../../core/base/settings.
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { Transaction, TransactionAccess } from "../../../core/service/sql.ts";
 import { ADMIN_TOKEN, RelayFleet } from "../../../tests/support/relay_fleet.ts";
-import { compatibilityWrites } from "../../common/compatibility_table.ts";
+import { compatibilityWrites } from "../../../core/base/tables/compatibility_table.ts";
 import { ADMIN, type Right } from "../../common/principal.ts";
 import { FOLLOWS_HEADER } from "../../common/proxy_headers.ts";
 import { TableNeeded } from "../../protocols/mysql/sql/table_facts.ts";

@@ -8,7 +8,7 @@ import {
   type CompatibilityChange,
   compatibilityWrites,
   SELECT_COMPATIBILITY,
-} from "../../common/compatibility_table.ts";
+} from "../../../core/base/tables/compatibility_table.ts";
 import { CompatibilitySettings } from "./compatibility.ts";
 
 function open() {

@@ -7,7 +7,7 @@ import {
   compatibilityOf,
   type DatabaseCompatibility,
   type KeptRelease,
-} from "../../../common/compatibility_table.ts";
+} from "../../../../core/base/tables/compatibility_table.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 import { initialRelease, releaseIn, restoreRelease } from "../restored_release.ts";
 import type { ArchiveSource } from "./archive_source.ts";

@@ -1,6 +1,6 @@
 /** Restores all databases, tokens and quotas from an archive. The cluster then takes over the archive. */
 import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
-import { COMPATIBILITY_TABLES } from "../../../common/compatibility_table.ts";
+import { COMPATIBILITY_TABLES } from "../../../../core/base/tables/compatibility_table.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { isFromOtherLog } from "../../../../core/base/history/index_range.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import type { FetchLimits } from "../../timed_fetch.ts";
+import type { FetchLimits } from "../../fetch/timed_fetch.ts";
 import type { S3Request } from "./s3_requests.ts";
 
 type Request = Pick<S3Request, "method" | "query" | "body">;

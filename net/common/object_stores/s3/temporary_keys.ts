@@ -5,8 +5,8 @@ import { z } from "zod";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
-import { directClient, type Fetch, Stalled } from "../../proxy_bypass.ts";
-import { fetchWithRetry, type WholeResponse } from "../../timed_fetch.ts";
+import { directClient, type Fetch, Stalled } from "../../fetch/proxy_bypass.ts";
+import { fetchWithRetry, type WholeResponse } from "../../fetch/timed_fetch.ts";
 import type { AwsKeys, CredentialSource, KeyProvider, Role } from "./credential_source.ts";
 import { readError, textOf } from "./s3_responses.ts";
 

@@ -2,7 +2,7 @@ import { ERROR_CODES, NodeError } from "../../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import type { CancelSignal, Clock, Random } from "../../../../core/base/ports.ts";
 import type { NodeService } from "../../../../core/service/node_service.ts";
-import { TRANSIENT_TABLES } from "../../../common/transient_tables.ts";
+import { TRANSIENT_TABLES } from "../../../../core/base/tables/transient_tables.ts";
 import { MysqlFailure } from "../failure.ts";
 import { ENTRY_MS, LockQueues, type QueueEntry } from "./lock_queues.ts";
 

@@ -3,7 +3,7 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import { AS_ROWS, SETTINGS_DATABASE, toRows } from "../../../../core/base/settings.ts";
 import type { Transaction, TransactionAccess } from "../../../../core/service/sql.ts";
-import { TRANSIENT_TABLES } from "../../../common/transient_tables.ts";
+import { TRANSIENT_TABLES } from "../../../../core/base/tables/transient_tables.ts";
 import { NamedLocks, type NamedLocksDeps } from "./named_locks.ts";
 
 /** The state that a connection believes it has frozen. */

@@ -2,9 +2,9 @@ import { Buffer } from "node:buffer";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
 import { causeOf } from "../../../../core/base/thrown.ts";
-import { outgoingFetch } from "../../../common/proxy_bypass.ts";
+import { outgoingFetch } from "../../../common/fetch/proxy_bypass.ts";
 import { readOptionFile, standardStreamOf } from "../../../common/special_files.ts";
-import { fetchWithRetry } from "../../../common/timed_fetch.ts";
+import { fetchWithRetry } from "../../../common/fetch/timed_fetch.ts";
 
 /** Returns the text of a JSON Web Key Set. */
 export type KeySource = () => Promise<string>;

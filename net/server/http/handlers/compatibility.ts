@@ -1,5 +1,5 @@
 import { AS_ROWS, SETTINGS_DATABASE, toSettingsError } from "../../../../core/base/settings.ts";
-import { changeOf, compatibilityWrites } from "../../../common/compatibility_table.ts";
+import { changeOf, compatibilityWrites } from "../../../../core/base/tables/compatibility_table.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import { SetCompatibilityRequestBody } from "../../api/schemas.ts";
 import { readCompatibility } from "../../sessions/compatibility.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { selfSigned } from "../../tests/support/self_signed.ts";
+import { selfSigned } from "../../../tests/support/self_signed.ts";
 import { trustingFetch } from "./trusting_fetch.ts";
 
 function serve(files: { cert: string; key: string }, respond: Deno.ServeHandler = () => new Response("ok")) {

@@ -1,5 +1,5 @@
 /** Deno's `fetch` sends even loopback requests to `HTTP_PROXY`, which would see their tokens. */
-import { isLoopback, isWildcard } from "./host_port.ts";
+import { isLoopback, isWildcard } from "../host_port.ts";
 
 export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 

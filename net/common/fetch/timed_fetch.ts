@@ -1,7 +1,7 @@
 /** Sends requests to object stores and key providers, so that one lost request or dead connection costs seconds. */
-import type { Milliseconds } from "../../core/base/ids.ts";
-import { LIMITS } from "../../core/base/limits.ts";
-import type { Clock } from "../../core/base/ports.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock } from "../../../core/base/ports.ts";
 import { type Fetch, Stalled } from "./proxy_bypass.ts";
 
 export interface FetchLimits {

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { createFetch } from "./proxy_bypass.ts";
-import { withoutByteOrderMarks } from "./secret_file.ts";
+import { withoutByteOrderMarks } from "../secret_file.ts";
 
 export type TrustingFetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 

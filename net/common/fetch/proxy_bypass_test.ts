@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { PERMISSIONS } from "../cli/self_command.ts";
+import { PERMISSIONS } from "../../cli/self_command.ts";
 
 Deno.test("only requests to other machines use HTTP_PROXY", async () => {
   // The server is both the proxy and the origin. A request to a proxy has an absolute URL as its target.

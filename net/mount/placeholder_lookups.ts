@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import { placeholderRecordName } from "../../core/base/names/placeholder_record.ts";
+import { placeholderRecordName } from "../../core/base/mounts/placeholder_record.ts";
 import type { Namespace } from "./files/namespace.ts";
 import { Op, type Request } from "./fuse/request.ts";
 import type { ReplicatedFile } from "./mount_options.ts";

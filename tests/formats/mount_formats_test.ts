@@ -1,7 +1,7 @@
 /** Golden files for the mount protocol, the peer calls that carry it, the tables of leases and records, and the mark. */
 import { deepEqual, equal } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { ownerId } from "../../core/base/names/mount_owner.ts";
+import { ownerId } from "../../core/base/mounts/mount_owner.ts";
 import { saveAccess } from "../../core/group/mounts/access_table.ts";
 import { saveLeases } from "../../core/group/mounts/lease_table.ts";
 import { encodeRecord, saveRecords } from "../../core/group/mounts/record_table.ts";

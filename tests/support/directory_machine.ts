@@ -1,6 +1,6 @@
 /** Machines that run the logic of `walraft mount --files` in memory, against a node in the same thread. */
 import { sleep } from "../../core/base/async/sleep.ts";
-import { mountOptionsText } from "../../core/base/names/mount_options_text.ts";
+import { mountOptionsText } from "../../core/base/mounts/mount_options_text.ts";
 import { DirectoryState } from "../../core/mount/directory/life_cycle/directory_state.ts";
 import {
   setAsideLocalChanges,

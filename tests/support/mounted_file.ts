@@ -2,7 +2,7 @@
 import { ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
-import { databasesIn } from "../../core/base/names/mount_options_text.ts";
+import { databasesIn } from "../../core/base/mounts/mount_options_text.ts";
 import { pageSizeOf } from "../../core/pages/database_header.ts";
 import type {
   MountCommitPart,

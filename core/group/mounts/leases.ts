@@ -2,7 +2,7 @@ import { RecentMap } from "../../base/collections/recent_map.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, Term } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { databasesOf } from "../../base/names/mount_owner.ts";
+import { databasesOf } from "../../base/mounts/mount_owner.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { Database } from "../../pages/database.ts";
 import type { MountReport } from "../../service/mounts.ts";

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { databasesOf, replicatesFiles } from "../../base/names/mount_owner.ts";
+import { databasesOf, replicatesFiles } from "../../base/mounts/mount_owner.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";

@@ -1,7 +1,7 @@
 /** Validates a mount's record, and explains why a mount differs from the stored one. */
 import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { databasesIn, mountOptionsText } from "../../base/names/mount_options_text.ts";
+import { databasesIn, mountOptionsText } from "../../base/mounts/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
 import { encodeRecord } from "./record_table.ts";
 

@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
-import { databasesIn } from "../../base/names/mount_options_text.ts";
+import { databasesIn } from "../../base/mounts/mount_options_text.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { MountRecord, MountRequest } from "../../service/mounts.ts";
 import type { Statement } from "../../sql/values.ts";

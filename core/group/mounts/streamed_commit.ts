@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { replicatesFiles } from "../../base/names/mount_owner.ts";
+import { replicatesFiles } from "../../base/mounts/mount_owner.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodePart, type Frame } from "../../pages/entry_body.ts";
 import { addMark, type MarkKind } from "../../pages/external_mark.ts";

@@ -2,7 +2,7 @@
  * While `files upload --replace` runs, `directory.format` is a text with its start time. Every release then rejects
  * the database, and the time gives the names of the copies that undo the replacement.
  */
-import { databasesIn } from "../../base/names/mount_options_text.ts";
+import { databasesIn } from "../../base/mounts/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
 import { undoneName } from "../../service/undone_name.ts";
 import { DirectoryError } from "./errors.ts";

@@ -1,5 +1,5 @@
 /** Finds and formats the mounts for `walraft status`. */
-import { unprotectedAdvice } from "../../../core/base/names/unprotected_advice.ts";
+import { unprotectedAdvice } from "../../../core/base/mounts/unprotected_advice.ts";
 import {
   describeLag,
   describeUnnamed,

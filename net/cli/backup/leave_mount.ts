@@ -1,6 +1,6 @@
 /** Recognizes a backup that takes the place of a mounted database. */
 import { basename, dirname } from "node:path";
-import { placeholderRecordName } from "../../../core/base/names/placeholder_record.ts";
+import { placeholderRecordName } from "../../../core/base/mounts/placeholder_record.ts";
 import { readStoredMount, type StoredMount } from "../../client/cluster/mount_report.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import type { StateOptions } from "./file_options.ts";

@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, rejects } from "node:assert/strict";
-import { placeholderRecordName } from "../../../core/base/names/placeholder_record.ts";
+import { placeholderRecordName } from "../../../core/base/mounts/placeholder_record.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { MountedFile } from "../../../tests/support/mounted_file.ts";
 import { findLocalPlace } from "./leave_mount.ts";

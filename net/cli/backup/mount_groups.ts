@@ -1,5 +1,5 @@
 /** Finds the databases that belong to one mount, and are therefore consistent only at one log index. */
-import { databasesIn } from "../../../core/base/names/mount_options_text.ts";
+import { databasesIn } from "../../../core/base/mounts/mount_options_text.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { timeText } from "../../../core/base/text/time_text.ts";
 import { SELECT_RECORDS } from "../../../core/group/mounts/record_table.ts";

@@ -1,5 +1,5 @@
 /** Describes each mount as a whole, for `walraft status` and the console. */
-import { databasesIn } from "../../../core/base/names/mount_options_text.ts";
+import { databasesIn } from "../../../core/base/mounts/mount_options_text.ts";
 import type { NameRange } from "../../../core/base/names/name_range.ts";
 import { MOUNT_MARK } from "../../../core/sql_text/statement_options.ts";
 import { callLimits } from "../calls/call_limits.ts";

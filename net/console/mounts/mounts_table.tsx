@@ -1,4 +1,4 @@
-import { unprotectedAdvice } from "../../../core/base/names/unprotected_advice.ts";
+import { unprotectedAdvice } from "../../../core/base/mounts/unprotected_advice.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import {
   describeLag,

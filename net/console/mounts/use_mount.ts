@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext, useMemo } from "preact/hooks";
-import { databasesIn } from "../../../core/base/names/mount_options_text.ts";
+import { databasesIn } from "../../../core/base/mounts/mount_options_text.ts";
 import { readStoredMount } from "../../client/cluster/mount_report.ts";
 import type { Client } from "../../client/mod.ts";
 import { useWatched } from "../cluster/use_watched.ts";

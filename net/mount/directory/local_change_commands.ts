@@ -1,7 +1,7 @@
 /** Runs `walraft files upload` and `walraft files set-aside` on a directory that is not mounted. */
 import { dirname } from "node:path";
 import type { NodeError } from "../../../core/base/errors.ts";
-import { shellWord } from "../../../core/base/names/mount_options_text.ts";
+import { shellWord } from "../../../core/base/mounts/mount_options_text.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { DirectoryState } from "../../../core/mount/directory/life_cycle/directory_state.ts";
 import { DirectoryError } from "../../../core/mount/directory/errors.ts";

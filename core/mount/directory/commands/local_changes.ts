@@ -1,5 +1,5 @@
 /** The commands for files that were changed while nothing was mounted. A mount never does this itself. */
-import { mountOptionsText } from "../../../base/names/mount_options_text.ts";
+import { mountOptionsText } from "../../../base/mounts/mount_options_text.ts";
 import type { Lease } from "../../lease.ts";
 import type { Comparison } from "../differences/comparison.ts";
 import type { DirectoryState } from "../life_cycle/directory_state.ts";

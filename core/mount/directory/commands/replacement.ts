@@ -1,5 +1,5 @@
 /** `walraft files upload --replace` makes a directory the whole content of a stopped mount. */
-import { mountOptionsText } from "../../../base/names/mount_options_text.ts";
+import { mountOptionsText } from "../../../base/mounts/mount_options_text.ts";
 import { messageOf } from "../../../base/thrown.ts";
 import type { Lease } from "../../lease.ts";
 import type { RemoteDatabase } from "../../remote_database.ts";

@@ -1,6 +1,6 @@
 /** Keeps an upload from storing a database with the journal or WAL of the database that it replaces. */
 import { Buffer } from "node:buffer";
-import { shellWord } from "../../../base/names/mount_options_text.ts";
+import { shellWord } from "../../../base/mounts/mount_options_text.ts";
 import { HEADER_BYTES, pageCountOf } from "../../../pages/database_header.ts";
 import { bytesAt } from "../../sqlite_format/file_bytes.ts";
 import { JOURNAL_HEADER_BYTES, journalHeaderOf } from "../../sqlite_format/journal_format.ts";

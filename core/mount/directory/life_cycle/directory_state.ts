@@ -1,4 +1,4 @@
-import { mountOptionsText } from "../../../base/names/mount_options_text.ts";
+import { mountOptionsText } from "../../../base/mounts/mount_options_text.ts";
 import type { MountRecord, MountReport } from "../../../service/mounts.ts";
 import type { Lease } from "../../lease.ts";
 import { RemoteDatabase, retrying } from "../../remote_database.ts";

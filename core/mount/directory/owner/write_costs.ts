@@ -1,6 +1,6 @@
 import { RecentMap } from "../../../base/collections/recent_map.ts";
 import type { Milliseconds } from "../../../base/ids.ts";
-import { shellWord } from "../../../base/names/mount_options_text.ts";
+import { shellWord } from "../../../base/mounts/mount_options_text.ts";
 import type { DirectoryPorts } from "../ports.ts";
 import { databaseOf, isDatabase } from "../unnamed/sqlite_files.ts";
 import { type Path, textOfPath } from "../stored_format.ts";

@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../../base/ids.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { unprotectedAdvice } from "../../../base/names/unprotected_advice.ts";
+import { unprotectedAdvice } from "../../../base/mounts/unprotected_advice.ts";
 import { pageSizeOf } from "../../../pages/database_header.ts";
 import { WAL_HEADER_BYTES } from "../../sqlite_format/wal_format.ts";
 import type { WriteCall } from "../change_guard.ts";

@@ -39,7 +39,16 @@ export async function run({ smoke }: ScenarioOptions): Promise<ScenarioRow[]> {
   const { directory } = cluster;
   const url = cluster.nodes[0]?.url ?? "";
   const walraft = (command: string, ...args: string[]) =>
-    measure(Deno.execPath(), ["run", ...PERMISSIONS, V8_FLAGS, PRESENT_PROGRAM, command, url, ...args]);
+    measure(Deno.execPath(), [
+      "run",
+      ...PERMISSIONS,
+      V8_FLAGS,
+      PRESENT_PROGRAM,
+      command,
+      "--url",
+      url,
+      ...args,
+    ]);
   const count = smoke ? 400 : ROWS;
   const [small, large] = [`${directory}/small.csv`, `${directory}/large.csv`];
   const [smallSize, largeSize] = [writeCsv(small, count / 4), writeCsv(large, count)].map(megabytes);

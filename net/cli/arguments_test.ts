@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { assertRejected, options, parse } from "../../tests/support/parsed_line.ts";
-import type { ParsedCommand } from "./arguments.ts";
 import { COMMANDS } from "./commands.ts";
 import { SERVE } from "./node/serve.ts";
 import { serveOptionsOf } from "../options/node/read_serve_options.ts";
@@ -416,9 +415,8 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
     [cluster.nodes, cluster.httpPort, cluster.raftPort, cluster.restart, cluster.token],
     [5, 5001, 7001, true, "t"],
   );
-  const shell = options(SHELL, "shell a:1,b:2 -c SELECT --database db --mode csv");
+  const shell = options(SHELL, "shell --url a:1,b:2 -c SELECT --database db --mode csv");
   assert.deepEqual(shell, {
-    url: "a:1,b:2",
     urls: ["a:1", "b:2"],
     token: undefined,
     authority: undefined,
@@ -430,14 +428,13 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
     mode: "csv",
     level: "linearizable",
     history: undefined,
-    assumedHost: undefined,
   });
   assert.deepEqual(options(SHELL, "shell", { WALRAFT_URL: "c:3" }).urls, ["c:3"]);
   assert.deepEqual(options(STATUS, "status").urls, ["http://127.0.0.1:4001"]);
-  assert.deepEqual(options(STATUS, "status https://a:1,b:2").urls, ["https://a:1", "https://b:2"]);
-  const { urls, database } = options(SHELL, "shell http://a:1 shop");
+  assert.deepEqual(options(STATUS, "status --url https://a:1,b:2").urls, ["https://a:1", "https://b:2"]);
+  const { urls, database } = options(SHELL, "shell --url http://a:1 shop");
   assert.deepEqual([urls, database], [["http://a:1"], "shop"]);
-  const load = options(LOAD, "load http://a:1 db file.sql --batch-statements 10");
+  const load = options(LOAD, "load --url http://a:1 db file.sql --batch-statements 10");
   assert.deepEqual([load.urls, load.database, load.file, load.batchStatements], [
     ["http://a:1"],
     "db",
@@ -488,10 +485,10 @@ Deno.test("parseCommandLine() prints help and version", () => {
 Deno.test("parseCommandLine() explains usage errors", () => {
   assertRejected(/unknown command 'serv' \(did you mean serve\?\)/i, "serv");
   assertRejected(/unknown option '--dat' \(did you mean --data\?\)/i, "serve --dat d");
-  assertRejected(/missing required argument 'file': walraft load <database> <file>$/, "load a:1 b");
+  assertRejected(/missing required argument 'file': walraft load \[--url URL\] <database> <file>$/, "load b");
   assertRejected(/a workbook; export to x\.csv with --spreadsheet/, "export shop x.xlsx --table t");
   assertRejected(/a SQLite file; use walraft backup shop x\.db/, "export shop x.db");
-  assertRejected(/too many arguments: "b" is not expected/, "status a:1 b");
+  assertRejected(/too many arguments: "b" is not expected/, "status b");
   assertRejected(/^Usage: walraft/, "");
   assertRejected(/option '--data <DIR>' argument missing/, "serve --data");
 });
@@ -507,24 +504,16 @@ Deno.test("parseCommandLine() accepts serve --role only with --join", () => {
   assertRejected(/--weight/, "serve --data d --weight -1");
 });
 
-Deno.test("parseCommandLine() reads the URL from an argument, --url or WALRAFT_URL", () => {
+Deno.test("parseCommandLine() reads the URL from --url or WALRAFT_URL", () => {
   const commands = ["member 3 --remove", "token list", "quota shop", "activity shop", "load shop x.sql"];
   for (const line of [...commands, "backup shop x.db", "backup --all x", "restore shop x.db"]) {
-    const [name = "", ...rest] = line.split(" ");
-    // For `token`, the URL follows the action.
-    const at = name === "token" ? [name, rest.shift()].join(" ") : name;
-    const read = (...args: Parameters<typeof parse>) => {
-      const { command, options } = parse(...args) as ParsedCommand;
-      return { command, ...options as object, url: undefined };
-    };
-    const wanted = read([at, "https://db.example", ...rest].join(" "));
-    assert.deepEqual(read(line, { WALRAFT_URL: "https://db.example" }), wanted, line);
-    assert.deepEqual(read(`${line} --url https://db.example`), wanted, line);
+    const url = "https://db.example";
+    assert.deepEqual(parse(line, { WALRAFT_URL: url }), parse(`${line} --url ${url}`), line);
   }
 });
 
 Deno.test("parseCommandLine() requires an ID and a change for member", () => {
-  assert.deepEqual(options(MEMBER, "member http://a:1,http://b:2 3 --role stand_by --timeout-ms 5"), {
+  assert.deepEqual(options(MEMBER, "member --url http://a:1,http://b:2 3 --role stand_by --timeout-ms 5"), {
     node: 3,
     urls: ["http://a:1", "http://b:2"],
     token: undefined,
@@ -533,16 +522,12 @@ Deno.test("parseCommandLine() requires an ID and a change for member", () => {
     change: { role: "stand_by" },
   });
   assert.deepEqual(options(MEMBER, "member 3 --weight 0").urls, ["http://127.0.0.1:4001"]);
-  for (const url of ["", "db1", "http://a:1"]) {
-    assert.equal(options(MEMBER, `member ${url} node-2 --remove`.replace("  ", " ")).node, "node-2");
-  }
+  assert.equal(options(MEMBER, "member node-2 --remove").node, "node-2");
   assert.equal(options(SERVE, "serve --data d --node-name db.1").nodeName, "db.1");
   for (const name of ["7", "a:1", "a,b"]) {
     assertRejected(/for --node-name/, `serve --data d --node-name ${name}`);
   }
   assert.equal(options(MEMBER, "member 3 --remove").change, undefined);
-  const before = options(MEMBER, "member 3 --remove http://a:1");
-  assert.deepEqual([before.change, before.urls], [undefined, ["http://a:1"]]);
   assertRejected(/missing required argument 'id'/, "member");
   assertRejected(/Nothing to do for member 3/, "member 3");
   assertRejected(/Cannot use --remove with --role/, "member 3 --remove --weight 1");

@@ -37,11 +37,6 @@ export interface Command<Options = unknown> {
    * because their work is unfinished.
    */
   readonly endsWithReader?: true;
-  /**
-   * Enables a rule from version 0.1: if no URL is configured, a lone argument such as `db1` is treated as a
-   * host rather than a database name. The rule applies only to arguments without a scheme or port.
-   */
-  readonly prefersHost?: true;
   /** Validates the command line and returns the options for `run`. Throws UsageError. */
   read(reader: OptionReader): Options;
   /**

@@ -27,7 +27,7 @@ Deno.test("runCommandLine() returns 2 for a usage error", async () => {
 
 Deno.test("runCommandLine() returns 1 for a failure and names the command", async () => {
   await using node = new SqliteNode();
-  const { code, err } = await run(`load ${node.url} main /nowhere.sql`);
+  const { code, err } = await run(`load --url ${node.url} main /nowhere.sql`);
   assert.equal(code, 1);
   assert.match(err, /^walraft load: Cannot load \/nowhere\.sql: /);
 });
@@ -37,7 +37,7 @@ Deno.test("runCommandLine() returns 130 when a signal interrupts the command", a
   node.script = silence;
   const context = capturedContext();
   const arrived = node.next("/v1/cluster");
-  const running = run(`status ${node.url}`, context);
+  const running = run(`status --url ${node.url}`, context);
   await arrived;
   context.interrupt();
   assert.deepEqual(await running, { code: 130, out: "", err: "" });

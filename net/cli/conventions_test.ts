@@ -11,7 +11,6 @@ import { runCommandLine } from "./command_line.ts";
 import { COMMANDS } from "./commands.ts";
 import { SERVE } from "./node/serve.ts";
 import { splitArguments } from "./shell/dot_commands.ts";
-import { SHELL } from "./shell/shell.ts";
 import { formatJson } from "./terminal/json_output.ts";
 
 const URL = "http://127.0.0.1:1";
@@ -62,48 +61,6 @@ Deno.test("every command has an example, and every example parses", () => {
   }
 });
 
-Deno.test("the shell's only argument is a database when a URL is configured", () => {
-  const files = { "c.json": JSON.stringify({ url: URL }) };
-  for (
-    const { urls, database } of [
-      options(SHELL, "shell shop", CONFIGURED),
-      options(SHELL, "shell shop", { WALRAFT_URL: URL }),
-      options(SHELL, "shell shop --config c.json", {}, files),
-      options(SHELL, `shell shop --url ${URL}`),
-    ]
-  ) assert.deepEqual([urls, database], [[URL], "shop"]);
-});
-
-Deno.test("a word that can only be a host still overrides the configured URL", () => {
-  for (
-    const line of [
-      "status db1",
-      "deploy db1 a.ts --database a",
-      "drop db1 a",
-      "shell db1 shop",
-      "member 3 db1 --remove",
-    ]
-  ) {
-    assert.deepEqual(optionsOf(line, CONFIGURED).urls, ["db1"], line);
-  }
-});
-
-Deno.test("a word that can be a database is never a host when a URL is configured", () => {
-  for (
-    const line of [
-      "activity shop",
-      "quota shop",
-      "modules shop",
-      "jobs shop",
-      "drop shop",
-      "types shop",
-      "diff shop a",
-    ]
-  ) {
-    assert.deepEqual(optionsOf(line, CONFIGURED).urls, [URL], line);
-  }
-});
-
 Deno.test("--database replaces the database argument of every command", () => {
   const lines = [
     "activity %",
@@ -130,7 +87,7 @@ Deno.test("--database replaces the database argument of every command", () => {
 
 Deno.test("WALRAFT_DATABASE fills in only a missing required database, and never for drop", () => {
   const environment = { WALRAFT_DATABASE: "shop" };
-  const lines = ["activity", `load ${URL} a.sql`, "load other a.sql", "quota --size 1GiB", "backup --all d"];
+  const lines = ["activity", "load a.sql", "load other a.sql", "quota --size 1GiB", "backup --all d"];
   assert.deepEqual(
     lines.map((line) => optionsOf(line, environment).database),
     ["shop", "shop", "other", undefined, undefined],

@@ -62,15 +62,15 @@ Deno.test("databases can be piped in and out under the program's normal permissi
   await using node = new SqliteNode();
   await withProgram(async (start) => {
     const script = "CREATE TABLE t (a);\nINSERT INTO t VALUES (zeroblob(300000))";
-    const loaded = await feed(start(["load", node.url, "main", "/dev/stdin"]), script);
+    const loaded = await feed(start(["load", "--url", node.url, "main", "/dev/stdin"]), script);
     assert.deepEqual([loaded.code, loaded.err], [0, ""]);
-    const saved = await feed(start(["backup", node.url, "main", "/dev/stdout"]), "");
+    const saved = await feed(start(["backup", "--url", node.url, "main", "/dev/stdout"]), "");
     assert.deepEqual([saved.code, saved.err], [0, "main: saved as standard output, 300.0 KiB\n"]);
-    assert.equal((await feed(start(["restore", node.url, "copy", "-"]), saved.bytes)).code, 0);
+    assert.equal((await feed(start(["restore", "--url", node.url, "copy", "-"]), saved.bytes)).code, 0);
     assert.deepEqual(node.rows("copy", "SELECT length(a) AS n FROM t"), [{ n: 300_000 }]);
 
     // The reader closes the pipe early.
-    const cut = start(["backup", node.url, "main", "-"]);
+    const cut = start(["backup", "--url", node.url, "main", "-"]);
     await cut.stdin.close();
     await cut.stdout.cancel();
     assert.match(
@@ -93,14 +93,14 @@ Deno.test("the shell reads a pipe to the end and returns exit codes", async () =
   await using node = new SqliteNode();
   await withProgram(async (start) => {
     const good = await feed(
-      start(["shell", node.url, "--mode", "csv"]),
+      start(["shell", "--url", node.url, "--mode", "csv"]),
       "CREATE TABLE t (a);\nINSERT INTO t VALUES ('ä');\nSELECT * FROM t",
     );
     assert.deepEqual([good.code, good.out, good.err], [0, "a\nä\n", ""]);
-    const bad = await feed(start(["shell", node.url]), "SELECT nope FROM t;");
+    const bad = await feed(start(["shell", "--url", node.url]), "SELECT nope FROM t;");
     assert.deepEqual([bad.code, bad.out], [1, ""]);
     assert.match(bad.err, /^Error: line 1: no such column: nope \[sql_error\]\n/);
-    const usage = await feed(start(["shell", node.url, "--mode", "xml"]), "");
+    const usage = await feed(start(["shell", "--url", node.url, "--mode", "xml"]), "");
     assert.equal(usage.code, 2);
     assert.match(usage.err, /^walraft: Cannot use "xml" for --mode/);
   });
@@ -110,7 +110,7 @@ Deno.test("Ctrl-C stops the shell while it waits for standard input", async () =
   await using node = new SqliteNode();
   node.databases.set("main", new DatabaseSync(":memory:"));
   await withProgram(async (start) => {
-    const process = start(["shell", node.url]);
+    const process = start(["shell", "--url", node.url]);
     const writer = process.stdin.getWriter();
     await writer.write(new TextEncoder().encode("SELECT 1;\n"));
     const reader = process.stdout.getReader();
@@ -190,9 +190,9 @@ async function untilClosed(port: number): Promise<void> {
 Deno.test("a closed standard error does not stop a command", async () => {
   await using node = new SqliteNode();
   await withProgram(async (start) => {
-    await feed(start(["load", node.url, "main", "/dev/stdin"]), "CREATE TABLE t (a)");
+    await feed(start(["load", "--url", node.url, "main", "/dev/stdin"]), "CREATE TABLE t (a)");
     // This command reports its progress there.
-    const process = start(["backup", node.url, "main", "/dev/stdout"]);
+    const process = start(["backup", "--url", node.url, "main", "/dev/stdout"]);
     await Promise.all([process.stderr.cancel(), process.stdin.close()]);
     await process.stdout.pipeTo(new WritableStream());
     assert.equal((await process.status).code, 0);

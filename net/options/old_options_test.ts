@@ -1,53 +1,12 @@
 /** Tests that command lines from earlier versions still work. */
 import assert from "node:assert/strict";
 import { assertRejected, options, parse } from "../../tests/support/parsed_line.ts";
-import type { Command } from "../cli/command.ts";
 import { SERVE } from "../cli/node/serve.ts";
 import { CLUSTER } from "../cli/cluster/cluster.ts";
-import { SHELL } from "../cli/shell/shell.ts";
 import { STATUS } from "../cli/admin/status.ts";
 import { SERVICE } from "../cli/deployment/service.ts";
 
 const SECRET = "s".repeat(32);
-
-Deno.test("parseCommandLine() accepts a bare host name where version 0.1 did", () => {
-  const read = (line: string) => {
-    const { command, options } = parse(line, { WALRAFT_URL: "http://other:1" }) as never;
-    const { urls, database, file, node, assumedHost } = options as never;
-    return { command: (command as Command).name, urls, database, file, node, assumedHost };
-  };
-  const none = { database: undefined, file: undefined, node: undefined, assumedHost: undefined };
-  const urls = ["db-server"];
-  assert.deepEqual(read("status db-server"), { ...none, command: "status", urls });
-  for (const line of ["member 3 db-server --remove", "member db-server 3 --remove"]) {
-    assert.deepEqual(read(line), { ...none, command: "member", urls, node: 3 });
-  }
-  assert.deepEqual(read("load db-server shop f"), {
-    ...none,
-    command: "load",
-    urls,
-    database: "shop",
-    file: "f",
-  });
-  assert.deepEqual(read("load shop f"), {
-    ...none,
-    command: "load",
-    urls: ["http://other:1"],
-    database: "shop",
-    file: "f",
-  });
-});
-
-Deno.test("parseCommandLine() treats the only argument of shell as a host if no URL is set", () => {
-  const read = (line: string) => {
-    const { urls, database, assumedHost } = options(SHELL, line);
-    return [urls, database, assumedHost];
-  };
-  assert.deepEqual(read("shell db-server"), [["db-server"], "main", "db-server"]);
-  assert.deepEqual(read("shell db-server shop"), [["db-server"], "shop", undefined]);
-  assert.deepEqual(read("shell --database shop"), [["http://127.0.0.1:4001"], "shop", undefined]);
-  assert.deepEqual(read("shell shop --url http://a:1"), [["http://a:1"], "shop", undefined]);
-});
 
 /** A data directory as version 0.1 leaves it. Later versions add `executors`. */
 const OLDER = { "d/node.json": "{}" };

@@ -125,7 +125,7 @@ for (const encryption of [customer(NEW_KEY), KMS]) {
     const client = clientOf(cluster);
     await addItem(client, "shop", "secret");
     await archived(client, open(url, encryption));
-    const words = ["restore", cluster.nodes[0]!.url, "copy", `${url}/shop`];
+    const words = ["restore", "--url", cluster.nodes[0]!.url, "copy", `${url}/shop`];
     const [first] = await Array.fromAsync(open(url).list("shop/"));
     if (encryption.kind === "customer") {
       await assert.rejects(open(url).get(first!.name), /--archive-key-file/);

@@ -28,7 +28,7 @@ export async function restore(
   const context = capturedContext({ environment });
   if (stopAt !== undefined) void context.output.printed(stopAt).then(context.interrupt);
   const code = await runCommandLine(
-    ["restore", cluster.running.map(({ url }) => url).join(), ...words],
+    ["restore", "--url", cluster.running.map(({ url }) => url).join(), ...words],
     context,
   );
   return { code, out: context.output.out, err: context.output.err };

@@ -13,7 +13,11 @@ import { addItem, archived, clientOf, storeAt, temporaryDirectory } from "./rest
 
 async function run(cluster: ProcessCluster, command: string): Promise<string> {
   const context = capturedContext({});
-  strictEqual(await runCommandLine([command, cluster.nodes[0]!.url], context), 0, context.output.err);
+  strictEqual(
+    await runCommandLine([command, "--url", cluster.nodes[0]!.url], context),
+    0,
+    context.output.err,
+  );
   return context.output.out;
 }
 

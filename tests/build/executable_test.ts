@@ -255,7 +255,14 @@ Deno.test("compiled mode works under deno run", async (test) => {
       for (const directory of [project!, temporary!]) await Deno.mkdir(directory);
       await Deno.writeTextFile(`${project}/deno.json`, "{}");
       await Deno.copyFile(new URL("../support/orders.ts", import.meta.url), `${project}/orders.ts`);
-      const args = ["deploy", `http://127.0.0.1:${freePorts(1)}`, "project/orders.ts", "--database", "main"];
+      const args = [
+        "deploy",
+        "--url",
+        `http://127.0.0.1:${freePorts(1)}`,
+        "project/orders.ts",
+        "--database",
+        "main",
+      ];
       const { stderr } = await executable.command(args, { TMPDIR: temporary! }).output();
       assert.match(text.decode(stderr), /needs `deno` on the PATH/);
       assert.deepEqual([...Deno.readDirSync(temporary!)], []);

@@ -237,7 +237,7 @@ async function passThrough(user: NewUser, walraft: string): Promise<void> {
   assert.equal((await run(walraft, ["no-such-command"], options)).code, 2);
   const { node, url } = await startNode(user, walraft, "input", ["--exit-with-parent"]);
   const input = "CREATE TABLE t (a); INSERT INTO t VALUES (7); SELECT a + 1 AS b FROM t;";
-  const shell = await run(walraft, ["shell", url, "--mode", "csv"], { ...options, input });
+  const shell = await run(walraft, ["shell", "--url", url, "--mode", "csv"], { ...options, input });
   assert.deepEqual([shell.code, shell.out.trim().split(/\s+/)], [0, ["b", "8"]], shell.err);
   await node.stdin.close();
   assert.equal((await node.status).code, 0);

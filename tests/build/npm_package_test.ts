@@ -152,7 +152,7 @@ Deno.test({
           "--ignoreConfig --strict --target es2022 --module nodenext --rewriteRelativeImportExtensions";
         await run(Deno.execPath(), [...TSC, ...options.split(" "), "program.ts"], directory);
         assert.equal(
-          (await runCommand("deploy", url, `${directory}/orders.ts`, "--database", "shop")).err,
+          (await runCommand("deploy", "--url", url, `${directory}/orders.ts`, "--database", "shop")).err,
           "",
         );
         await connect(url, { database: "shop" }).execute("INSERT INTO item VALUES (7, 2)");

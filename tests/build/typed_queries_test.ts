@@ -85,6 +85,7 @@ Deno.test("generated queries have checked types and work, with or without a serv
   const types = (...more: string[]) =>
     runCommand(
       "types",
+      "--url",
       url,
       "shop",
       "--kysely",
@@ -101,7 +102,7 @@ Deno.test("generated queries have checked types and work, with or without a serv
     "wrote db.ts\n",
   );
 
-  await runCommand("migrate", url, `${cwd}/migrations`, "--database", "shop");
+  await runCommand("migrate", "--url", url, `${cwd}/migrations`, "--database", "shop");
   save("queries.sql", QUERIES);
   assert.deepEqual(await types("--check"), { code: 0, out: `${cwd}/db.ts is up to date\n`, err: "" });
   assert.equal(

@@ -16,7 +16,8 @@ Deno.test("tokens", async (test) => {
     await admin.database("shop").execute("CREATE TABLE item (name TEXT)");
     await admin.database("blog").execute("CREATE TABLE post (text TEXT)");
 
-    const create = (...options: string[]) => walraft(["token", "create", urls[0]!, ...options], { env });
+    const create = (...options: string[]) =>
+      walraft(["token", "create", "--url", urls[0]!, ...options], { env });
     const made = await create("--database", "shop", "--read-only", "--expires", "30d", "--note", "web page");
     match(made.stdout, /^wr_[0-9a-f]{12}_[\w-]{43}\n$/);
     const token = made.stdout.trim();
@@ -46,11 +47,14 @@ Deno.test("tokens", async (test) => {
       }
     }
 
-    const listed = await walraft(["token", "list", urls[1]!], { env });
+    const listed = await walraft(["token", "list", "--url", urls[1]!], { env });
     equal(listed.stderr, "");
     match(listed.stdout, new RegExp(`${id} +read shop +20.+ web page`));
-    equal((await walraft(["token", "revoke", urls[2]!, id], { env })).stdout, `revoked token ${id}\n`);
-    const again = await walraft(["shell", urls[0]!, "--database", "shop", "-c", "SELECT 1"], {
+    equal(
+      (await walraft(["token", "revoke", "--url", urls[2]!, id], { env })).stdout,
+      `revoked token ${id}\n`,
+    );
+    const again = await walraft(["shell", "--url", urls[0]!, "--database", "shop", "-c", "SELECT 1"], {
       env: { WALRAFT_TOKEN: token },
     });
     equal(again.code, 1);
@@ -64,7 +68,16 @@ Deno.test("tokens", async (test) => {
     for (const name of ["items", "others"]) {
       await store.execute("CALL modules.deploy(?)", [deployment(name, procedures)]);
     }
-    const made = await walraft(["token", "create", urls[0]!, "--database", "store", "--call", "items"], {
+    const made = await walraft([
+      "token",
+      "create",
+      "--url",
+      urls[0]!,
+      "--database",
+      "store",
+      "--call",
+      "items",
+    ], {
       env,
     });
     const token = made.stdout.trim();
@@ -81,6 +94,6 @@ Deno.test("tokens", async (test) => {
       for (const call of rejected) await rejects(call(), (error) => isWalraftError(error, "forbidden"));
     }
     equal((await store.query("SELECT * FROM item")).rows.length, 6);
-    match((await walraft(["token", "list", urls[1]!], { env })).stdout, /call items in store/);
+    match((await walraft(["token", "list", "--url", urls[1]!], { env })).stdout, /call items in store/);
   });
 });

@@ -7,7 +7,7 @@ import { walraft } from "./run_walraft.ts";
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 
 async function activity(node: NodeProcess, ...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await walraft(["activity", node.url, "main", ...words]);
+  const { code, stdout, stderr } = await walraft(["activity", "--url", node.url, "main", ...words]);
   strictEqual(code, 0, stderr);
   return stdout;
 }
@@ -64,7 +64,7 @@ Deno.test("a blocking transaction can be found and canceled from any node withou
   strictEqual(await activity(first, "--cancel", runner), `${runner} is being stopped\n`);
   await stopped;
   strictEqual(await activity(second), "no running or waiting statements\n");
-  const { code, stderr } = await walraft(["activity", first.url, "main", "--cancel", runner]);
+  const { code, stderr } = await walraft(["activity", "--url", first.url, "main", "--cancel", runner]);
   strictEqual(code, 1);
   match(stderr, /it has already finished or never existed/);
 
@@ -83,7 +83,7 @@ Deno.test("activity without a database shows statistics, with timeouts and escap
   const noisy = connect(node.url, { database: "noisy" });
   await noisy.execute("CREATE TABLE t (v)");
   for (let at = 0; at < 10; at++) await rejects(noisy.query(`SELECT missing${at}`));
-  const { stdout } = await walraft(["activity", node.url]);
+  const { stdout } = await walraft(["activity", "--url", node.url]);
   match(stdout, /CREATE TABLE[^]*Recent slow runs[^]*Recent failures[^]*statement_timeout/);
   strictEqual(stdout.includes("\x1b"), false);
   strictEqual(JSON.parse(await activity(node, "--statistics", "--json")).databases[0].errors, 1);

@@ -32,13 +32,13 @@ Deno.test("an 8 MB branch adds little to the log, and survives dropping its sour
   await shop.execute(FILL);
 
   const before = await loggedBytes(leader);
-  const made = await walraft(["branch", follower.url, "shop", "shop-test"]);
+  const made = await walraft(["branch", "--url", follower.url, "shop", "shop-test"]);
   match(made.stdout, /^shop-test: a branch of shop; 20\d\d pages, index \d+\n$/, made.stderr);
   const { database: second } = await shop.branch("second");
   const grown = await loggedBytes(leader) - before;
   ok(grown < 16_384, `${grown} bytes`);
 
-  const again = await walraft(["branch", follower.url, "shop", "shop-test"]);
+  const again = await walraft(["branch", "--url", follower.url, "shop", "shop-test"]);
   strictEqual(again.code, 1);
   match(again.stderr, /Cannot branch shop as shop-test: a database with that name already exists/);
   await second.execute("DELETE FROM t WHERE id > 7");

@@ -75,6 +75,7 @@ Deno.test("a new user can start and use a cluster from the command line", async 
   await test.step("shell: one command, piped input, a file, exit codes", async () => {
     const created = await walraft([
       "shell",
+      "--url",
       url,
       "-c",
       "CREATE TABLE note (id INTEGER PRIMARY KEY, text TEXT)",
@@ -84,31 +85,37 @@ Deno.test("a new user can start and use a cluster from the command line", async 
       `${directory}/notes.sql`,
       "INSERT INTO note (text)\n  VALUES ('from a file; really');\n",
     );
-    const piped = await walraft(["shell", second, "--mode", "csv"], {
+    const piped = await walraft(["shell", "--url", second, "--mode", "csv"], {
       input:
         `INSERT INTO note (text) VALUES ('piped');\n.read ${directory}/notes.sql\n.tables\nSELECT * FROM note ORDER BY id;\n`,
     });
     strictEqual(piped.code, 0, piped.stderr);
     match(piped.stdout, /note/);
     match(piped.stdout, /1,piped\r?\n2,from a file; really/);
-    const wrong = await walraft(["shell", url, "-c", "SELECT x FROM nowhere"]);
+    const wrong = await walraft(["shell", "--url", url, "-c", "SELECT x FROM nowhere"]);
     strictEqual(wrong.code, 1);
     match(wrong.stderr, /no such table: nowhere/);
   });
 
   await test.step("shell: .backup writes a file that native SQLite would open", async () => {
-    const backup = await walraft(["shell", url], { input: `.backup ${directory}/copy.db\n` });
+    const backup = await walraft(["shell", "--url", url], { input: `.backup ${directory}/copy.db\n` });
     strictEqual(backup.code, 0, backup.stderr);
     const magic = new TextDecoder().decode((await Deno.readFile(`${directory}/copy.db`)).subarray(0, 15));
     strictEqual(magic, "SQLite format 3");
   });
 
   await test.step("status: lists nodes and databases, and exits with 1 if no node responds", async () => {
-    const status = await walraft(["status", url]);
+    const status = await walraft(["status", "--url", url]);
     strictEqual(status.code, 0, status.stderr);
     strictEqual([...status.stdout.matchAll(/\bvoter\b|\bleader\b(?= +127)/g)].length, 3, status.stdout);
     match(status.stdout, /main/);
-    const nobody = await walraft(["status", `http://127.0.0.1:${freePorts(1)}`, "--timeout-ms", "500"]);
+    const nobody = await walraft([
+      "status",
+      "--url",
+      `http://127.0.0.1:${freePorts(1)}`,
+      "--timeout-ms",
+      "500",
+    ]);
     strictEqual(nobody.code, 1);
   });
 
@@ -119,7 +126,7 @@ Deno.test("a new user can start and use a cluster from the command line", async 
     deepStrictEqual(processIds.map(isAlive), [false, false, false]);
     const again = new ClusterCommand(args);
     const [node = ""] = await again.urls;
-    const read = await walraft(["shell", node, "--mode", "list", "-c", "SELECT count(*) FROM note"]);
+    const read = await walraft(["shell", "--url", node, "--mode", "list", "-c", "SELECT count(*) FROM note"]);
     ok(read.stdout.includes("2"), read.stdout + read.stderr);
     strictEqual(await again.stop(), 0);
   });

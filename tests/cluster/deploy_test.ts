@@ -24,7 +24,7 @@ Deno.test("modules are deployed to a running node", async (test) => {
     }
     // This table conflicts with the module's migration.
     await client.database("customer-2").execute("CREATE TABLE item(text)");
-    const deploy = () => runCommand("deploy", url, ORDERS, "--databases", "customer-*");
+    const deploy = () => runCommand("deploy", "--url", url, ORDERS, "--databases", "customer-*");
     const first = await deploy();
     assert.equal(first.code, 1);
     assert.match(first.err, /^customer-2: .*table item already exists/m);
@@ -40,12 +40,12 @@ Deno.test("modules are deployed to a running node", async (test) => {
     const { rows } = await db.execute("CALL orders.buy(?)", ['{"item":7}']);
     assert.deepEqual(rows, [{ result: '{"left":0}', printed: null }]);
 
-    assert.match((await runCommand("modules", url, "customer-1")).out, /^orders +buy, stock +\d/m);
-    assert.match((await runCommand("modules", url, "customer-1", "orders")).out, /^stock +reads$/m);
-    const removed = await runCommand("modules", url, "customer-1", "orders", "--remove");
+    assert.match((await runCommand("modules", "--url", url, "customer-1")).out, /^orders +buy, stock +\d/m);
+    assert.match((await runCommand("modules", "--url", url, "customer-1", "orders")).out, /^stock +reads$/m);
+    const removed = await runCommand("modules", "--url", url, "customer-1", "orders", "--remove");
     assert.equal(removed.out, "removed orders from customer-1\n");
     assert.match(
-      (await runCommand("modules", url, "customer-1", "orders")).err,
+      (await runCommand("modules", "--url", url, "customer-1", "orders")).err,
       /has no module with that name/,
     );
     assert.deepEqual((await db.query("SELECT stock FROM item")).rows, [{ stock: 0 }]);
@@ -56,14 +56,14 @@ Deno.test("modules are deployed to a running node", async (test) => {
     const code = await Deno.readTextFile(new URL("contract_1.txt", source));
     await deploying({ name: "everything", hash: "old", code, map: "" }, {})(connect(url).database("shop"));
     const note = /^everything was bundled by an older version.*\n +walraft deploy FILE --database shop/m;
-    assert.match((await runCommand("modules", url, "shop")).out, note);
-    assert.match((await runCommand("modules", url, "shop", "everything")).out, note);
-    assert.equal((await runCommand("modules", url, "shop", "everything", "--code")).out, code);
+    assert.match((await runCommand("modules", "--url", url, "shop")).out, note);
+    assert.match((await runCommand("modules", "--url", url, "shop", "everything")).out, note);
+    assert.equal((await runCommand("modules", "--url", url, "shop", "everything", "--code")).out, code);
     assert.match(
-      (await runCommand("deploy", url, fileURLToPath(source), "--database", "shop")).out,
+      (await runCommand("deploy", "--url", url, fileURLToPath(source), "--database", "shop")).out,
       /^shop: deployed/,
     );
-    assert.doesNotMatch((await runCommand("modules", url, "shop")).out, /older version/);
+    assert.doesNotMatch((await runCommand("modules", "--url", url, "shop")).out, /older version/);
   });
 
   await test.step("long code is sent once for many databases, and short code each time", async () => {
@@ -112,6 +112,7 @@ Deno.test("deploy rejects an invalid module and explains why", async () => {
       await Deno.writeTextFile(`${directory}/${name}`, text);
       const { code, err } = await runCommand(
         "deploy",
+        "--url",
         "http://127.0.0.1:1",
         `${directory}/${name}`,
         "--database",
@@ -132,6 +133,9 @@ Deno.test("deploy does not recreate a database that was dropped after a pattern 
   const context = capturedContext();
   // The command reports the unmatched pattern between the listing and the first deployment.
   context.output.stderr = (text) => void (text.includes("none-*") && node.databases.delete("team-a"));
-  const code = await runCommandLine(["deploy", node.url, ORDERS, "--databases", "team-*", "none-*"], context);
+  const code = await runCommandLine(
+    ["deploy", "--url", node.url, ORDERS, "--databases", "team-*", "none-*"],
+    context,
+  );
   assert.deepEqual([code, [...node.databases.keys()]], [0, []]);
 });

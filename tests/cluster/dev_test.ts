@@ -154,7 +154,7 @@ Deno.test("deploy warns about static SQL that does not prepare, and runs none of
     const head =
       `import { procedures, sql } from "walraft/procedures"; export default procedures({ p(db, x) {`;
     save("m.ts", `${head}\n${lines.join(";\n")} } });`);
-    const { code, err } = await runCommand("deploy", url, `${root}/m.ts`, "--database=main");
+    const { code, err } = await runCommand("deploy", "--url", url, `${root}/m.ts`, "--database=main");
     assert.equal(code, 0, err);
     return err.split("\n").filter((line) => line.includes("warning:"));
   };

@@ -150,7 +150,7 @@ Deno.test("a statement that hangs executors affects no other, and all nodes reje
     await eventually(`${node.name} rejects the statement`, async () => {
       return /it timed out \d+ times/.test((await query(node, DEADLY, 300)).body.error.message);
     });
-    const { stdout } = await walraft(["status", node.url]);
+    const { stdout } = await walraft(["status", "--url", node.url]);
     match(
       stdout,
       /trouble: database main has quarantined a statement for 5 min.* timed out \d+ times.*: SELECT replace/,

@@ -101,14 +101,23 @@ Deno.test("load reads back what export wrote", async (test) => {
     const [exact, noted]: [string[], string[]] = [[], []];
     for (const format of ["csv", "tsv", "json", "jsonl", "sql"]) {
       const file = `${cluster.directory}/t.${format}`;
-      const { code, err } = await runCommand("export", url, "shop", file, "--table", "t", "--replace");
+      const { code, err } = await runCommand(
+        "export",
+        "--url",
+        url,
+        "shop",
+        file,
+        "--table",
+        "t",
+        "--replace",
+      );
       assert.equal(code, 0, err);
       (err.includes("Note:") ? noted : exact).push(format);
     }
     for (const format of exact) {
       const file = `${cluster.directory}/t.${format}`;
       await database.execute("DELETE FROM t");
-      const { code, err } = await runCommand("load", url, "shop", file);
+      const { code, err } = await runCommand("load", "--url", url, "shop", file);
       assert.equal(code, 0, `${format}: ${err}`);
       assert.deepEqual({ format, rows: await rowsOf(database) }, { format, rows: expected });
     }
@@ -142,7 +151,7 @@ Deno.test("load reads back what export wrote", async (test) => {
     await roundTrip({ definition: "(a TEXT, b)", rows: [["=1", 2n]] });
     assert.equal(await Deno.readTextFile(`${cluster.directory}/t.tsv`), "a\tb\n=1\t2\n");
     assert.match(
-      (await runCommand("export", url, "shop", "--table", "t", "--spreadsheet")).err,
+      (await runCommand("export", "--url", url, "shop", "--table", "t", "--spreadsheet")).err,
       /gets a leading '/,
     );
   });
@@ -170,7 +179,7 @@ Deno.test("load reads back what export wrote", async (test) => {
         file,
         `id,p,n,s\n${good.slice(0, 30).join("")}${row}\n${good.slice(30).join("")}`,
       );
-      const { code, err } = await runCommand("load", url, "shop", file);
+      const { code, err } = await runCommand("load", "--url", url, "shop", file);
       assert.equal(code, 1);
       assert.match(err, new RegExp(`child\\.csv: line 62: ${problem}.*nothing was imported`));
     }

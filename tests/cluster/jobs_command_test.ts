@@ -14,7 +14,7 @@ Deno.test("walraft jobs lists, shows, retries and removes jobs", async () => {
     await job.fail("No server");
     break;
   }
-  const jobs = (...args: string[]) => runCommand("jobs", url, "shop", ...args);
+  const jobs = (...args: string[]) => runCommand("jobs", "--url", url, "shop", ...args);
   assert.match((await jobs()).out, /^ *1 +mail\.receipt +failed +- +1\/1 +No server\n *2 +sms +waiting /m);
   assert.doesNotMatch((await jobs("--state", "failed")).out, /sms/);
   assert.match((await jobs(String(id))).out, /"to": "Ada"[^]*error: No server/);
@@ -25,7 +25,7 @@ Deno.test("walraft jobs lists, shows, retries and removes jobs", async () => {
   assert.equal((await jobs("7")).code, 1);
 
   for (const name of ["team-a", "team-b", "shop"]) await connect(url).database(name).jobs.add("sms");
-  const teams = (...args: string[]) => runCommand("jobs", url, "team-*", ...args);
+  const teams = (...args: string[]) => runCommand("jobs", "--url", url, "team-*", ...args);
   assert.match((await teams()).out, /^team-a +1 +sms .*\nteam-b +1 +sms .*\n$/m);
   assert.equal((await teams("1", "--remove")).code, 2);
   assert.equal((await teams("sms", "--remove")).out, "removed 2 jobs\n");

@@ -53,7 +53,7 @@ async function replace(cluster: ProcessCluster, node: NodeProcess, program: stri
 }
 
 async function compat(node: NodeProcess, ...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await walraft(["compat", node.url, ...words]);
+  const { code, stdout, stderr } = await walraft(["compat", "--url", node.url, ...words]);
   strictEqual(code, 0, stderr);
   return stdout;
 }

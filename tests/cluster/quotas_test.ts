@@ -8,7 +8,7 @@ const KIB_200 = "INSERT INTO t VALUES (zeroblob(204800))";
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 
 async function quota(node: NodeProcess, ...words: string[]): Promise<string> {
-  const { code, out, err } = await runCommand("quota", node.url, ...words);
+  const { code, out, err } = await runCommand("quota", "--url", node.url, ...words);
   strictEqual(code, 0, err);
   return out;
 }

@@ -31,7 +31,7 @@ const QUERIES = [
 ];
 
 async function load(url: string, database: string, file: string): Promise<string> {
-  const { code, stdout, stderr } = await walraft(["load", url, database, file]);
+  const { code, stdout, stderr } = await walraft(["load", "--url", url, database, file]);
   const printed = stdout + stderr;
   strictEqual(code, 0, printed);
   return printed;

@@ -139,7 +139,7 @@ async function renewWithWrongCa({ directory, nodes }: ProcessCluster, ca: string
   const wrongCa = await createCa(`${directory}/certs-wrong`, [node]);
   await Deno.writeTextFile(`${directory}/both.pem`, ca + wrongCa);
   const check = () =>
-    runCommand("status", node.url, "--check", "--token=old-token", `--tls-ca=${directory}/both.pem`);
+    runCommand("status", "--url", node.url, "--check", "--token=old-token", `--tls-ca=${directory}/both.pem`);
 
   await installCertificate(`${directory}/certs-wrong`, node);
   const rejected = await check();

@@ -118,7 +118,7 @@ class Scene implements AsyncDisposable {
   }
 
   #commandOf(way: string, database: string, file: string): string[] {
-    const place = [this.url, database];
+    const place = ["--url", this.url, database];
     if (way === "load") return ["load", ...place, file];
     if (way === "standard input") return ["shell", ...place];
     if (way === ".read") return ["shell", ...place, "-c", `.read "${file}"`];
@@ -247,7 +247,7 @@ Deno.test("SQL scripts", async (test) => {
     const lossy = `PRAGMA foreign_keys=OFF; BEGIN; ${
       REBUILD.replace("FROM `parent`", "FROM `parent` WHERE id = 1")
     } COMMIT;`;
-    const { code, stderr } = await walraft(["shell", scene.url, "family"], { input: lossy });
+    const { code, stderr } = await walraft(["shell", "--url", scene.url, "family"], { input: lossy });
     strictEqual(code, 1);
     match(stderr, /rows of child \(1\) refer to rows that were deleted/);
     deepStrictEqual(await rowsOf(db, "SELECT count(*) FROM parent, child"), [[6]]);
@@ -256,9 +256,9 @@ Deno.test("SQL scripts", async (test) => {
   await test.step("load runs a script with VACUUM under the program's normal permissions", async () => {
     const file = `${scene.directory}/vacuum.sql`;
     await Deno.writeTextFile(file, "CREATE TABLE t (a);\nINSERT INTO t VALUES (1);\nVACUUM;\nANALYZE;\n");
-    const { code, stdout, stderr } = await walraft(["load", scene.url, "new", file]);
+    const { code, stdout, stderr } = await walraft(["load", "--url", scene.url, "new", file]);
     strictEqual(code, 0, stdout + stderr);
-    const piped = await walraft(["shell", scene.url, "new"], { input: await Deno.readFile(file) });
+    const piped = await walraft(["shell", "--url", scene.url, "new"], { input: await Deno.readFile(file) });
     match(piped.stderr, /line 1: .*table t already exists/);
   });
 });

@@ -9,7 +9,7 @@ Deno.test("options and dot commands accept the standard streams as files", async
   await using cluster = await ProcessCluster.start(1, ["--token", TOKEN]);
   const shell = (input: string, options: readonly string[], ...commands: string[]) => {
     const words = [".mode list", ".headers off", ...commands].flatMap((command) => ["-c", command]);
-    return walraft(["shell", cluster.nodes[0]!.url, ...options, ...words], { input });
+    return walraft(["shell", "--url", cluster.nodes[0]!.url, ...options, ...words], { input });
   };
   const [token, one] = [["--token", TOKEN], { code: 0, stdout: "1\n", stderr: "" }];
   match((await shell("a\n1\n", token, ".import --csv /dev/stdin t", "SELECT a FROM t")).stdout, /^1\n$/);

@@ -57,10 +57,10 @@ Deno.test("tables are imported and exported", async (test) => {
     const people = "id;name;born;height\n1;Zoë;31.12.1990;1,75\n2;Ann;01.02.2000;\n";
     const file = `${scene.directory}/people.csv`;
     await Deno.writeTextFile(file, people);
-    const loaded = await walraft(["load", scene.url, "shop", file]);
+    const loaded = await walraft(["load", "--url", scene.url, "shop", file]);
     match(loaded.stdout, /people\.csv loaded into shop: 2 rows as table people, index \d+/);
     match(loaded.stderr, /born +date +1990-12-31 +all values are dates/);
-    const piped = await walraft(["load", scene.url, "shop", "-", "--table", "people"], {
+    const piped = await walraft(["load", "--url", scene.url, "shop", "-", "--table", "people"], {
       input: gzipSync(people),
     });
     match(piped.stdout, /2 rows into table people/);
@@ -68,12 +68,12 @@ Deno.test("tables are imported and exported", async (test) => {
     const sql = "SELECT count(*), sum(height), min(strftime('%Y', born)) FROM people";
     deepStrictEqual(await rowsOf(shop, sql), [[4, 3.5, "1990"]]);
 
-    const unclear = await walraft(["load", scene.url, "shop", "-", "--table", "day"], {
+    const unclear = await walraft(["load", "--url", scene.url, "shop", "-", "--table", "day"], {
       input: "d,n\n01/02/2024,1\n",
     });
     strictEqual(unclear.code, 1);
     match(unclear.stderr, /line 2 has "01\/02\/2024".*use --dates dmy \(day, month, year\) or --dates mdy/);
-    const wrong = await walraft(["load", scene.url, "shop", "-", "--table", "people"], {
+    const wrong = await walraft(["load", "--url", scene.url, "shop", "-", "--table", "people"], {
       input: "id,name\nx,1\n",
     });
     match(wrong.stderr, /column id of people holds numbers, but line 2 has "x"/);
@@ -90,11 +90,11 @@ Deno.test("tables are imported and exported", async (test) => {
       Array.from({ length: 90_000 }, (_, i) => `${i},${"x".repeat(100)}`).join("\n")
     }\n`;
     match(
-      (await walraft(["load", scene.url, "many", "-", "--table", "t"], { input: many })).stdout,
+      (await walraft(["load", "--url", scene.url, "many", "-", "--table", "t"], { input: many })).stdout,
       /90000 rows as table t/,
     );
     match(
-      (await walraft(["load", scene.url, "many", "-", "--table", "t"], { input: many })).stdout,
+      (await walraft(["load", "--url", scene.url, "many", "-", "--table", "t"], { input: many })).stdout,
       /90000 rows into table t/,
     );
     deepStrictEqual(await rowsOf(scene.database("many"), "SELECT count(*), sum(id) FROM t"), [[
@@ -103,7 +103,9 @@ Deno.test("tables are imported and exported", async (test) => {
     ]]);
 
     // The last row changes a column's type, so the CLI builds that file again.
-    const late = await walraft(["load", scene.url, "late", "-", "--table", "t"], { input: `${many}007,x` });
+    const late = await walraft(["load", "--url", scene.url, "late", "-", "--table", "t"], {
+      input: `${many}007,x`,
+    });
     match(late.stdout, /90001 rows as table t/);
     deepStrictEqual(
       await rowsOf(scene.database("late"), "SELECT typeof(id), count(*), sum(id = '007') FROM t GROUP BY 1"),
@@ -112,16 +114,16 @@ Deno.test("tables are imported and exported", async (test) => {
   });
 
   await test.step("an SQL export recreates the same database in walraft and in SQLite", async () => {
-    strictEqual((await walraft(["load", scene.url, "odd", "-"], { input: ODD })).code, 0);
-    const { stdout: dump } = await walraft(["export", scene.url, "odd"]);
-    const shell = await walraft(["shell", scene.url, "odd", "-c", ".dump"]);
+    strictEqual((await walraft(["load", "--url", scene.url, "odd", "-"], { input: ODD })).code, 0);
+    const { stdout: dump } = await walraft(["export", "--url", scene.url, "odd"]);
+    const shell = await walraft(["shell", "--url", scene.url, "odd", "-c", ".dump"]);
     strictEqual(shell.stdout, dump);
 
-    strictEqual((await walraft(["load", scene.url, "new", "-"], { input: dump })).code, 0);
-    strictEqual((await walraft(["export", scene.url, "new"])).stdout, dump);
+    strictEqual((await walraft(["load", "--url", scene.url, "new", "-"], { input: dump })).code, 0);
+    strictEqual((await walraft(["export", "--url", scene.url, "new"])).stdout, dump);
 
     await scene.database("old").execute("CREATE TABLE other (a)");
-    const intoOld = await walraft(["load", scene.url, "old", "-"], { input: dump });
+    const intoOld = await walraft(["load", "--url", scene.url, "old", "-"], { input: dump });
     strictEqual(intoOld.code, 0, intoOld.stderr);
     const check =
       `SELECT (SELECT count(*) FROM search WHERE search MATCH 'world'), (SELECT hex("select") FROM "odd ""name"
@@ -141,13 +143,14 @@ Deno.test("tables are imported and exported", async (test) => {
     const rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 70)";
     const query = `${rows} SELECT i AS id, printf('%.*c', 1000000, 'x') AS text FROM n`;
     const file = `${scene.directory}/t.csv`;
-    const { code, stderr } = await walraft(["export", scene.url, "big", file, "--query", query]);
+    const { code, stderr } = await walraft(["export", "--url", scene.url, "big", file, "--query", query]);
     strictEqual(code, 0, stderr);
     strictEqual((await Deno.stat(file)).size, 8 + 70 * 1_000_002 + 70 + 61);
-    const again = await walraft(["export", scene.url, "big", file, "--table", "t"]);
+    const again = await walraft(["export", "--url", scene.url, "big", file, "--table", "t"]);
     match(again.stderr, /t\.csv: it already exists; use --replace/);
     const missing = await walraft([
       "export",
+      "--url",
       scene.url,
       "big",
       `${scene.directory}/none.csv`,

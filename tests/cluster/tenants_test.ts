@@ -50,7 +50,7 @@ Deno.test("walraft create copies a template, given permission on both databases"
   const client = connect(url, { token: "first-token-of-this-test" });
   await client.database("template").migrate(MIGRATIONS);
   const run = (command: string, ...args: string[]) =>
-    runCommand(command, url, ...args, "--token", "first-token-of-this-test");
+    runCommand(command, "--url", url, ...args, "--token", "first-token-of-this-test");
   assert.match((await run("create", "team-a", "--from", "template")).out, /^team-a: created from template, /);
   const again = await run("create", "team-a", "--from", "template");
   assert.match(again.err, /Cannot create database team-a from template: .* already exists/);

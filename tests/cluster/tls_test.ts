@@ -102,7 +102,9 @@ async function useCustomer(
 
 async function useCommands(url: string, authority: TestAuthority, other: TestAuthority): Promise<void> {
   const ask = (address: string, env: Record<string, string>) =>
-    walraft(["shell", address, "-c", "SELECT text FROM note"], { env: { WALRAFT_TOKEN: TOKEN, ...env } });
+    walraft(["shell", "--url", address, "-c", "SELECT text FROM note"], {
+      env: { WALRAFT_TOKEN: TOKEN, ...env },
+    });
   const trusting = await ask(url, { WALRAFT_TLS_CA: authority.file });
   match(trusting.stdout, /over https/, trusting.stderr);
   for (const env of [{}, { WALRAFT_TLS_CA: other.file }]) {

@@ -37,7 +37,7 @@ Deno.test("patterns skip a database that a rollback kept, and fail if they selec
   await rollBackTeam(client);
   await client.setQuota("team-b", { writesPerSecond: 1_000 });
   deepStrictEqual(await undoneIn(client), ["team-kept"]);
-  match((await runCommand("status", url)).out, /team-kept .* kept by a rollback\n/);
+  match((await runCommand("status", "--url", url)).out, /team-kept .* kept by a rollback\n/);
   deepStrictEqual((await client.databasesMatching("*")).map(({ name }) => name), ["team-a", "team-b"]);
 
   const [migration, module] = [`${directory.path}/1.sql`, `${directory.path}/hello.ts`];
@@ -48,7 +48,7 @@ Deno.test("patterns skip a database that a rollback kept, and fail if they selec
   );
   for (const [command, file] of [["migrate", migration], ["deploy", module]] as const) {
     const run = (...patterns: string[]) =>
-      runCommand(command, url, file, ...patterns.flatMap((pattern) => ["--databases", pattern]));
+      runCommand(command, "--url", url, file, ...patterns.flatMap((pattern) => ["--databases", pattern]));
     const some = await run("team-*", "typo-*");
     match(some.out, /databases: 2 changed/);
     match(some.err, /^Skipped team-kept: a rollback kept it.*\nNo database matches typo-\*.*\n$/);
@@ -83,11 +83,11 @@ Deno.test("restore --all keeps the mark and the paused timers, from an archive a
     ]);
     const [client, url] = [clientOf(lost), lost.running[0]!.url];
     await addItem(client, "team-a", "zero");
-    strictEqual((await runCommand("deploy", url, module, "--database", "team-a")).code, 0);
+    strictEqual((await runCommand("deploy", "--url", url, module, "--database", "team-a")).code, 0);
     await rollBackTeam(client);
     kept = await items(client, "team-kept");
     await archived(client, storeAt(archive));
-    strictEqual((await runCommand("backup", url, "--all", backup)).code, 0);
+    strictEqual((await runCommand("backup", "--url", url, "--all", backup)).code, 0);
   }
 
   await using cluster = await ProcessCluster.start(1, flags);
@@ -110,6 +110,9 @@ Deno.test("restore --all keeps the mark and the paused timers, from an archive a
   await client.database("team-a").rollback({ to: "team-kept", keepAs: "team-c" });
   await addItem(client, "team-kept", "new");
   deepStrictEqual(await undoneIn(client), ["team-c"]);
-  strictEqual((await runCommand("backup", cluster.running[0]!.url, "--all", backup, "--replace")).code, 0);
+  strictEqual(
+    (await runCommand("backup", "--url", cluster.running[0]!.url, "--all", backup, "--replace")).code,
+    0,
+  );
   ok(existsSync(`${backup}/team-c.db.undone`) && !existsSync(`${backup}/team-kept.db.undone`));
 });

@@ -49,7 +49,7 @@ async function upgrade({ directory, program: older }: Release): Promise<void> {
   await using cluster = await ProcessCluster.start(3, flags, older);
   const urls = cluster.nodes.map(({ url }) => url);
   const run = async (program: string, command: string, ...words: string[]) => {
-    const { code, stdout, stderr } = await walraft([command, urls.join(), ...words], { program });
+    const { code, stdout, stderr } = await walraft([command, "--url", urls.join(), ...words], { program });
     equal(code, 0, stdout + stderr);
   };
   await Deno.writeTextFile(`${work.path}/orders.ts`, MODULE);
@@ -109,7 +109,7 @@ async function upgrade({ directory, program: older }: Release): Promise<void> {
     copies.get("kept"),
   );
   for (const [name, rows] of copies) deepEqual(await client.database(name).first(SALES), rows, name);
-  const status = await walraft(["status", urls.join()]);
+  const status = await walraft(["status", "--url", urls.join()]);
   ok(status.code === 0 && !/trouble/i.test(status.stdout), status.stdout);
 }
 

@@ -40,7 +40,7 @@ testReleases(
       `import { procedures } from "walraft/procedures"; export default procedures({ a: () => 1 }, ${options});`,
     );
     const deploy = (database: string) =>
-      runCommand("deploy", node.url, file, "--name=m", "--databases", database);
+      runCommand("deploy", "--url", node.url, file, "--name=m", "--databases", database);
     match((await deploy("pending")).err, /migration 2: the comment on line 2 may start/);
 
     await node.stop();

@@ -102,7 +102,7 @@ testUpgrades(
     await older.execute("CREATE TABLE t (a)");
     const grants = [{ database: "main", right: "read" }];
     const { body: { token: reader } } = await older.request("POST", "/v1/tokens", { grants });
-    const compat = ["compat", older.url, "main", "--libsql-errors", "libsql", "--token", TOKEN];
+    const compat = ["compat", "--url", older.url, "main", "--libsql-errors", "libsql", "--token", TOKEN];
     match((await walraft(compat)).stdout, /^main .* libsql$/m, "an older cluster stores the setting");
     for (const node of [follower, newer]) {
       await node.stop();

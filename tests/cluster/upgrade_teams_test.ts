@@ -38,8 +38,8 @@ testUpgrades(
     const { statements, silentMembers } = await admin.database("team-old").statistics();
     deepEqual(silentMembers, [olderId]);
     equal(statements.find(({ kind }) => kind === "procedure")?.calls, 1);
-    match(await output(["activity", first.url, "--statistics"]), /runs an older release/);
-    match(await output(["status", first.url, "--disk"]), new RegExp(`^ *${olderId} +- `, "m"));
+    match(await output(["activity", "--url", first.url, "--statistics"]), /runs an older release/);
+    match(await output(["status", "--url", first.url, "--disk"]), new RegExp(`^ *${olderId} +- `, "m"));
     const older = await last.request("GET", "/v1/cluster/traffic");
     deepEqual([older.body.members.length, older.body.silent_members], [3, []]);
 

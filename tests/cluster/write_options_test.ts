@@ -78,7 +78,7 @@ Deno.test("walraft shell --dry-run shows what a script would change, and changes
   const [node] = cluster.nodes as [NodeProcess];
   await node.request("POST", BATCH, { statements: ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1), (2)"] });
   const shell = async (sql: string) =>
-    await walraft(["shell", node.url, "--dry-run", "--mode", "list", "-c", sql]);
+    await walraft(["shell", "--url", node.url, "--dry-run", "--mode", "list", "-c", sql]);
   const alone = await shell("DELETE FROM t; SELECT count(*) AS n FROM t");
   deepStrictEqual(
     [alone.code, alone.stdout],

@@ -159,7 +159,7 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
   const { body: metrics } = await node.request("GET", "/metrics");
   const { body: openapi } = await node.request("GET", "/v1/openapi.json");
   const shell = new Deno.Command(Deno.execPath(), {
-    args: ["run", ...PERMISSIONS, node.program, "shell", node.url, "-c", ".help"],
+    args: ["run", ...PERMISSIONS, node.program, "shell", "--url", node.url, "-c", ".help"],
   });
   const { stdout, success } = await shell.output();
   if (!success) fail("walraft shell failed");

@@ -14,7 +14,7 @@ Deno.test("load warns about each table and view that needs an unknown function o
     CREATE TABLE plain (a CHECK (length(a) > 1) COLLATE NOCASE); CREATE VIEW fine AS SELECT * FROM plain;
     CREATE VIEW matched AS SELECT a REGEXP 'x' FROM plain; CREATE TABLE walraft_notes (a)`);
   file.close();
-  const { code, err } = await runCommand("load", node.url, "main", path);
+  const { code, err } = await runCommand("load", "--url", node.url, "main", path);
   strictEqual(code, 0);
   deepStrictEqual(err.match(/\w+(?= will fail)/g), ["checked", "filled", "watched", "matched"], err);
   deepStrictEqual(err.match(/\w+(?= is reserved)/g), ["walraft_notes"], err);
@@ -29,8 +29,8 @@ Deno.test("a dump keeps the header fields, and SQLite can load it although the d
   await node.db.batch(["CREATE TABLE t (a)", "PRAGMA user_version = 7", "PRAGMA application_id = -8"]);
   await node.db.jobs.add("mail", {});
   const path = `${node.directory}/a.sql`;
-  await runCommand("export", node.url, "main", path);
-  await runCommand("load", node.url, "copy", path);
+  await runCommand("export", "--url", node.url, "main", path);
+  await runCommand("load", "--url", node.url, "copy", path);
   using file = new DatabaseSync(":memory:");
   file.exec(Deno.readTextFileSync(path));
   const sql = "SELECT * FROM pragma_user_version, pragma_application_id";

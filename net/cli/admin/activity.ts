@@ -2,7 +2,6 @@ import { describeMountActivity } from "../../client/cluster/mount_report.ts";
 import type { Activity, CancelOutcome } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 import { describeState } from "../terminal/statement_progress.ts";
@@ -18,7 +17,7 @@ const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
 export const ACTIVITY = clientCommand({
   name: "activity",
   summary: "list or cancel running statements, or show statistics",
-  args: [URL_ARGUMENT, {
+  args: [{
     name: "[database]",
     help: "database name; without one, show statistics for all databases",
   }],

@@ -3,13 +3,13 @@ import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 export const CONSUMERS = clientCommand({
   name: "consumers",
   summary: "list, create or delete the named consumers of a change feed",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  args: [DATABASE_ARGUMENT],
   options: [
     {
       kind: "text",

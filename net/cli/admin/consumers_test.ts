@@ -20,7 +20,7 @@ async function run(command: string, ...words: readonly string[]) {
     if (method === "GET") return answer({ consumers: [{ ...SEARCH, name: "old", expired: true }, SEARCH] });
     return answer(method === "PUT" ? SEARCH : { deleted: path.includes("search") });
   });
-  return { ...await runCommand(command, node.url, "shop", ...words), sent };
+  return { ...await runCommand(command, "--url", node.url, "shop", ...words), sent };
 }
 
 Deno.test("walraft consumers moves a consumer and lists the lag of each", async () => {

@@ -1,7 +1,7 @@
 import type { Client, JobInfo, JobState } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, visible, visibleLines } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
@@ -12,7 +12,7 @@ const ID = /^\d+$/;
 export const JOBS = clientCommand({
   name: "jobs",
   summary: "list, inspect, retry or remove jobs",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT, {
+  args: [DATABASE_ARGUMENT, {
     name: "[jobs]",
     help: "a job ID, a job name, or a pattern such as 'mail.*'",
   }],

@@ -1,14 +1,13 @@
 import type { ClusterInfo } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { memberTraits } from "../../options/node/member_traits.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export const MEMBER = clientCommand({
   name: "member",
   summary: "change a node's role, weight or failure domain, or remove it",
-  args: [URL_ARGUMENT, { name: "<id>", help: "node name or ID, as shown by walraft status" }],
+  args: [{ name: "<id>", help: "node name or ID, as shown by walraft status" }],
   options: [
     ...memberTraits({ defaultText: "unchanged", help: "new role" }),
     { kind: "boolean", name: "remove", default: false, help: "permanently remove the node from the cluster" },

@@ -5,7 +5,7 @@ import { answer, clusterResponse, failure, ScriptedNode } from "../../../tests/s
 import { isWalraftError } from "../../client/mod.ts";
 import { MEMBER } from "./member.ts";
 
-const read = (url: string, what: string) => options(MEMBER, `member ${url} 3 ${what}`);
+const read = (url: string, what: string) => options(MEMBER, `member --url ${url} 3 ${what}`);
 
 Deno.test("member sends only the changed fields and reports the result", async () => {
   const sent: string[] = [];
@@ -51,7 +51,7 @@ Deno.test("member finds a node by name, and changes nothing if the name is unkno
   });
   const context = capturedContext();
   const remove = (name: string) =>
-    MEMBER.run(options(MEMBER, `member ${node.url} ${name} --remove`), context);
+    MEMBER.run(options(MEMBER, `member --url ${node.url} ${name} --remove`), context);
   await assert.rejects(remove("node"), /no node has that name; .* 1 \(127.*, 2 \(node-3, 127/);
   await assert.rejects(remove("twin"), /2 nodes have that name; .* IDs: 4 \(twin, .*\), 5 \(twin, /);
   assert.equal(await remove("node-3"), 0);

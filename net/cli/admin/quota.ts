@@ -1,7 +1,6 @@
 import type { QuotaChange } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { settingsOwner } from "../fleet/settings_owner.ts";
 import { formatSize, parseSize } from "../../options/amount.ts";
 import type { OptionReader } from "../../options/option_reader.ts";
@@ -16,7 +15,6 @@ export const QUOTA = clientCommand({
   name: "quota",
   summary: "show or set limits on database size, writes and queries",
   args: [
-    URL_ARGUMENT,
     { name: "[database]", help: "database name; omit it to set the default for all databases" },
   ],
   options: [

@@ -22,7 +22,7 @@ Deno.test("quota parses limits with and without units", () => {
     [["shop", "--remove"], "shop", { sizeBytes: null, writesPerSecond: null, executorPercent: null }],
   ];
   for (const [words, database, change] of table) {
-    const read = parse("http://127.0.0.1:1", ...words);
+    const read = parse(...words);
     assert.deepEqual(toJson([read.database, read.change]), toJson([database, change]), words.join(" "));
   }
 });
@@ -37,12 +37,12 @@ Deno.test("quota rejects an invalid limit and shows the expected format", () => 
       "0%",
     ]]
   ) {
-    assert.throws(() => parse("http://127.0.0.1:1", ...words), (error: Error) => {
+    assert.throws(() => parse(...words), (error: Error) => {
       return error instanceof UsageError && error.message.includes(words[0]!) &&
         error.message.includes("or none");
     });
   }
-  assert.throws(() => parse("http://127.0.0.1:1", "shop", "--remove", "--size", "1GiB"), UsageError);
+  assert.throws(() => parse("shop", "--remove", "--size", "1GiB"), UsageError);
 });
 
 Deno.test("quota sends only the changed limits and lists the effective ones", async () => {
@@ -63,8 +63,8 @@ Deno.test("quota sends only the changed limits and lists the effective ones", as
     return answer({ quotas });
   });
   const context = capturedContext();
-  assert.equal(await QUOTA.run(parse(node.url, "shop", "--size", "none"), context), 0);
-  assert.equal(await QUOTA.run(parse(node.url), context), 0);
+  assert.equal(await QUOTA.run(parse("--url", node.url, "shop", "--size", "none"), context), 0);
+  assert.equal(await QUOTA.run(parse("--url", node.url), context), 0);
   assert.deepEqual(sent, [{ database: "shop", size_bytes: 0 }]);
   const lines = context.output.out.trimEnd().split("\n").map((line) => line.trim().split(/\s+/).join(" "));
   assert.deepEqual(lines.filter((line) => !line.startsWith("-")), [

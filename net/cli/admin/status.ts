@@ -13,7 +13,6 @@ import {
 } from "../../client/cluster/health.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import { clientCommand, type ConnectionOptions, openClient } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 import { type DiskStatus, formatDisks, readDisks } from "./disk_status.ts";
@@ -25,7 +24,7 @@ const SHOWN_MAX = 1_000;
 export const STATUS = clientCommand({
   name: "status",
   summary: "show the cluster's nodes, databases and problems",
-  args: [URL_ARGUMENT],
+  args: [],
   options: [{
     kind: "text",
     name: "prefix",

@@ -1,11 +1,10 @@
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 
 export const TAKE_ARCHIVE = clientCommand({
   name: "take-archive",
   summary: "resume archiving after another cluster wrote to the archive",
-  args: [URL_ARGUMENT],
+  args: [],
   options: [],
   examples: ["walraft take-archive --url http://127.0.0.1:4001"],
   notes:

@@ -1,7 +1,6 @@
 import type { Grant, NewToken, TokenInfo } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { DAY_MS } from "../../options/amount.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, visible } from "../../common/table_format.ts";
@@ -20,7 +19,6 @@ export const TOKEN = clientCommand({
   summary: "create, list or revoke access tokens",
   args: [
     { name: "<action>", help: "create, list or revoke", choices: ["create", "list", "revoke"] },
-    URL_ARGUMENT,
     { name: "[id]", help: "ID of the token to revoke, as shown by walraft token list" },
   ],
   options: [

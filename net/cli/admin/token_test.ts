@@ -9,7 +9,7 @@ Deno.test("token create warns if the cluster accepts requests without a token", 
     request.path.startsWith("/v1/tokens") ? answer({ id: "5e43", token: "wr_5e43_x" }) : failure("no_leader")
   );
   for (const [words, isOpen] of [[[], true], [["--token", "first"], false]] as const) {
-    const line = ["token create", node.url, "--database shop", ...words].join(" ");
+    const line = ["token create", "--url", node.url, "--database shop", ...words].join(" ");
     const context = capturedContext();
     assert.equal(await TOKEN.run(options(TOKEN, line), context), 0);
     assert.equal(context.output.out, "wr_5e43_x\n");

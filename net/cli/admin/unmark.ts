@@ -1,11 +1,11 @@
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 
 export const UNMARK = clientCommand({
   name: "unmark",
   summary: "allow SQL writes to a database that was mounted (experimental)",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  args: [DATABASE_ARGUMENT],
   options: [],
   examples: ["walraft unmark shop"],
   notes:

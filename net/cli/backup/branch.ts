@@ -1,6 +1,6 @@
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { readState } from "./file_options.ts";
 import { noteCorruptFiles } from "./restore_past.ts";
@@ -8,7 +8,7 @@ import { noteCorruptFiles } from "./restore_past.ts";
 export const BRANCH = clientCommand({
   name: "branch",
   summary: "create a writable copy of a database, optionally from an earlier time",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT, { name: "<branch>", help: "name of the new database" }],
+  args: [DATABASE_ARGUMENT, { name: "<branch>", help: "name of the new database" }],
   options: [
     {
       kind: "text",

@@ -1,13 +1,13 @@
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import type { Input } from "../terminal/output.ts";
 import { readLines } from "../terminal/read_lines.ts";
 
 export const DROP = clientCommand({
   name: "drop",
   summary: "delete a database",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  args: [DATABASE_ARGUMENT],
   options: [{ kind: "boolean", name: "yes", default: false, help: "do not ask for confirmation" }],
   examples: ["walraft drop shop-test", "walraft drop shop-test --yes"],
   notes:

@@ -1,6 +1,5 @@
 /** Options shared by the commands that save databases to files and restore them. */
 import type { AsOf } from "../../client/mod.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { checkNotFuture, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import type { OptionReader } from "../../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
@@ -68,7 +67,6 @@ export interface CopyOptions {
 
 export const copyArguments = (file: string) =>
   [
-    URL_ARGUMENT,
     { name: "[database]", help: "database name" },
     { name: "[file]", help: file },
   ] as const;

@@ -24,7 +24,7 @@ async function run(words: readonly string[], corruptFiles: readonly string[] = [
     return answer({ index: 12, pages: 3, page_size: 4096, shows, damaged_files: corruptFiles });
   };
   const context = capturedContext({});
-  const code = await runCommandLine(["restore", node.url, ...words], context);
+  const code = await runCommandLine(["restore", "--url", node.url, ...words], context);
   return { code, asked, out: context.output.out, err: context.output.err };
 }
 

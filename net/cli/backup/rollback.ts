@@ -1,7 +1,7 @@
 import { type AsOf, isWalraftError, type RollbackResult, type RollbackTarget } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, type ClientContext, UPLOAD } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
@@ -11,7 +11,7 @@ import { noteCorruptFiles } from "./restore_past.ts";
 export const ROLLBACK = clientCommand({
   name: "rollback",
   summary: "roll a database back to an earlier time, keeping the current state",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  args: [DATABASE_ARGUMENT],
   options: [
     {
       kind: "text",

@@ -16,7 +16,7 @@ async function run(command: string, line: string) {
     return answer({ index: 12, kept_as: request.json?.keep_as ?? "shop-undone", shows, damaged_files: [] });
   };
   const context = capturedContext({});
-  const code = await runCommandLine([command, node.url, ...line.split(" ")], context);
+  const code = await runCommandLine([command, "--url", node.url, ...line.split(" ")], context);
   return { code, asked, out: context.output.out.replaceAll(node.url, "URL") };
 }
 

@@ -29,7 +29,7 @@ Deno.test("load and restore report that data may have been loaded when the respo
       [["load", "d", `${directory}/t.csv`], /rows may have been imported.*SELECT count\(\*\) FROM "t"/],
     ] as const;
     for (const [[command, ...words], message] of cases) {
-      const { code, err } = await runCommand(command, node.url, ...words);
+      const { code, err } = await runCommand(command, "--url", node.url, ...words);
       assert.equal(code, 1);
       assert.match(err, message);
     }

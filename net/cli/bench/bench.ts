@@ -1,7 +1,6 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { clientCommand, REQUEST } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { DAY_MS } from "../../options/amount.ts";
 import { JSON_OPTION } from "../terminal/json_output.ts";
 import { customWorkload } from "./custom_workload.ts";
@@ -10,7 +9,7 @@ import { STANDARD_ROWS_MAX, STANDARD_WORKLOADS } from "./standard_table.ts";
 export const BENCH = clientCommand({
   name: "bench",
   summary: "measure the throughput and latency of a cluster",
-  args: [URL_ARGUMENT, { name: "[database]", help: "existing database for --command or --file" }],
+  args: [{ name: "[database]", help: "existing database for --command or --file" }],
   options: [
     {
       kind: "text",

@@ -37,7 +37,7 @@ async function bench(workload: string, ...fates: (keyof typeof FATES)[]) {
     if (writes === fates.length && writes > 1) context.interrupt();
     return respond();
   };
-  const line = `bench ${node.url} --workload ${workload} --rows 3 --connections 1 --warmup 0 ${length}`;
+  const line = `bench --url ${node.url} --workload ${workload} --rows 3 --connections 1 --warmup 0 ${length}`;
   const code = await runCommandLine(line.split(" "), context);
   const [name, ...others] = node.databases.keys();
   assert.match(name!, /^bench-\w{16}$/);

@@ -3,6 +3,7 @@
  * for those nodes.
  */
 import { LONGEST_MS } from "../../client/calls/long_call.ts";
+import { listUrls } from "../../client/calls/topology.ts";
 import { DEFAULTS } from "../../client/client.ts";
 import { type Client, type ClientOptions, connect } from "../../client/mod.ts";
 import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
@@ -22,7 +23,7 @@ import { trustingFetch } from "../../common/fetch/trusting_fetch.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { untilFirstResponse } from "./first_response.ts";
-import { databaseArgument, readUrls } from "./url_argument.ts";
+import { databaseArgument } from "../positional_arguments.ts";
 
 export interface ConnectionOptions {
   readonly urls: readonly string[];
@@ -84,7 +85,7 @@ const timeoutOption = ({ defaultMs, ...texts }: TimeoutSpec) =>
     ...texts,
   }) as const;
 
-/** Like `command()`, but adds the connection options. The arguments must include `URL_ARGUMENT`. */
+/** Like `command()`, but adds the connection options. */
 export function clientCommand<
   const Args extends Arguments,
   const Specs extends readonly OptionSpec[],
@@ -116,6 +117,13 @@ function databaseOption({ args, options }: Pick<Command, "args" | "options">): O
   const argument = databaseArgument(args)?.slice(1, -1);
   if (argument === undefined || options.some(({ name }) => name === "database")) return [];
   return [{ kind: "text", name: "database", value: "NAME", help: `same as the ${argument} argument` }];
+}
+
+/** Splits a list of URLs. Throws UsageError. */
+export function readUrls(text: string): string[] {
+  const urls = listUrls(text);
+  if (urls.length === 0) throw new UsageError("Cannot connect: the URL is empty");
+  return urls;
 }
 
 function readCaCertificate(reader: OptionReader): string | undefined {

@@ -155,7 +155,7 @@ class Demo {
   #invite(hasKeys: boolean): void {
     const [url] = this.#cluster.urls as [string];
     this.#print(`\nWeb console: ${url}/console/`);
-    this.#print(`SQL: ${this.#programName()} shell ${url} ${DATABASE}`);
+    this.#print(`SQL: ${this.#programName()} shell ${DATABASE} --url ${url}`);
     this.#print(
       hasKeys
         ? "Press k to kill the leader, or Ctrl-C to stop"

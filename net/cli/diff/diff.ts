@@ -10,7 +10,6 @@ import {
 import { noteCorruptFiles } from "../backup/restore_past.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { checkNotFuture, readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
@@ -34,7 +33,6 @@ export const DIFF = clientCommand({
   name: "diff",
   summary: "compare two databases, or one database at two points in time",
   args: [
-    URL_ARGUMENT,
     {
       name: "<from>",
       help:

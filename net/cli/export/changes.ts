@@ -4,13 +4,13 @@ import { encodeParameter } from "../../client/values/json_values.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { formatName, formatRow } from "../diff/diff_text.ts";
 
 export const CHANGES = clientCommand({
   name: "changes",
   summary: "print or follow inserted, updated and deleted rows",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  args: [DATABASE_ARGUMENT],
   options: [
     {
       kind: "text",

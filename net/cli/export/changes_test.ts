@@ -32,7 +32,7 @@ async function run(...words: readonly string[]) {
   const { script } = node;
   node.script = (request, self) =>
     request.path.includes("/changes") ? answer(responses.shift()!) : script(request, self);
-  return await runCommand("changes", node.url, "shop", ...words);
+  return await runCommand("changes", "--url", node.url, "shop", ...words);
 }
 
 Deno.test("walraft changes prints one line per change, and the next position", async () => {
@@ -62,7 +62,16 @@ Deno.test("walraft changes sends and prints the history ID", async () => {
   const reset = { changes: [], position: "7", history: "new", index: 7, more: false, reset: "replaced" };
   node.script = (request, self) =>
     request.path.includes("history=old") ? answer(reset) : script(request, self);
-  const { out, err } = await runCommand("changes", node.url, "shop", "--after", "7", "--history", "old");
+  const { out, err } = await runCommand(
+    "changes",
+    "--url",
+    node.url,
+    "shop",
+    "--after",
+    "7",
+    "--history",
+    "old",
+  );
   assert.match(out, /^reset at index 7/);
   assert.match(err, /add --history new\nTo continue, pass --after 7\n$/);
 });

@@ -1,7 +1,7 @@
 import type { ExportFormat } from "../../tabular/row_writer.ts";
 import { readState, replaceOption, STATE, type StateOptions } from "../backup/file_options.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 export interface ExportOptions extends StateOptions {
@@ -25,7 +25,6 @@ export const EXPORT = clientCommand({
   name: "export",
   summary: "export a table, a query or a database as CSV, JSON or SQL",
   args: [
-    URL_ARGUMENT,
     DATABASE_ARGUMENT,
     { name: "[file]", help: "file to write (default: standard output)" },
   ],

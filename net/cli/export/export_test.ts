@@ -10,7 +10,7 @@ Deno.test("export overwrites only regular files, and only with --replace", async
   await connect(node.url).database("shop").batch(["CREATE TABLE t (a)", "INSERT INTO t VALUES ('ä')"]);
   const directory = await Deno.makeTempDir({ prefix: "walraft-export-test-" });
   const write = (name: string, ...options: string[]) =>
-    runCommand("export", node.url, "shop", `${directory}/${name}`, "--table", "t", ...options);
+    runCommand("export", "--url", node.url, "shop", `${directory}/${name}`, "--table", "t", ...options);
   try {
     equal((await write("t.csv")).code, 0);
     match((await write("t.csv")).err, /it already exists; use --replace/);
@@ -31,7 +31,7 @@ Deno.test("a dump preserves text that is not valid UTF-8", async () => {
   const insert = "INSERT INTO t VALUES (CAST(x'4df86c' AS TEXT), 'é', CAST(x'610062' AS TEXT))";
   await connect(node.url).database("shop").batch(["CREATE TABLE t (a, b, c)", insert]);
   const file = await Deno.makeTempFile({ suffix: ".sql" });
-  await runCommand("export", node.url, "shop", file, "--replace");
+  await runCommand("export", "--url", node.url, "shop", file, "--replace");
   const out = await Deno.readTextFile(file);
   await Deno.remove(file);
   match(out, /VALUES\(CAST\(x'4DF86C' AS TEXT\),'é',replace\('a\\0b','\\0',char\(0\)\)\)/);
@@ -55,7 +55,16 @@ Deno.test("export discards a broken response and writes only the rows of the ret
   })());
   await using node = nodeWith(broken, `${startOfRows("new")}[1]]}`);
   const { code, err } = await withFile(async (file) => {
-    const result = await runCommand("export", node.url, "shop", file, "--replace", "--query", "SELECT 1");
+    const result = await runCommand(
+      "export",
+      "--url",
+      node.url,
+      "shop",
+      file,
+      "--replace",
+      "--query",
+      "SELECT 1",
+    );
     equal(await Deno.readTextFile(file), `a\n${"new\n".repeat(300_000)}1\n`);
     return result;
   });
@@ -68,6 +77,7 @@ Deno.test("export keeps the old file if a response ends after some of its rows",
   await withFile(async (file) => {
     const { code, err } = await runCommand(
       "export",
+      "--url",
       node.url,
       "shop",
       file,

@@ -1,8 +1,7 @@
 import { CLUSTER_NAME_PATTERN, CLUSTER_URLS_MAX, isClusterUrl } from "../../common/fleet_names.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
-import { clientCommand } from "../connection/client_command.ts";
-import { readUrls, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { clientCommand, readUrls } from "../connection/client_command.ts";
 import { JSON_OPTION } from "../terminal/json_output.ts";
 import { printRoutes, readRoutesOptions, ROUTES_OPTIONS } from "./routes.ts";
 
@@ -26,7 +25,6 @@ export const FLEET = clientCommand({
   name: "fleet",
   summary: "show a fleet's clusters, add, remove or replace one, or repair its store (experimental)",
   args: [
-    URL_ARGUMENT,
     { name: "[action]", help: `${CHOICES.join(", ")} (default: status)`, choices: CHOICES },
     { name: "[name]", help: "cluster name, for init, join, leave and replace" },
   ],

@@ -1,13 +1,12 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { JSON_OPTION } from "../terminal/json_output.ts";
 
 export const MOVE = clientCommand({
   name: "move",
   summary: "move databases to other clusters of the fleet, while they are in use (experimental)",
-  args: [URL_ARGUMENT, {
+  args: [{
     name: "<pattern>",
     help: "comma-separated database names, or patterns such as 'shop-*'",
   }],

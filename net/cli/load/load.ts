@@ -1,6 +1,6 @@
 import type { ReadOptions } from "../../tabular/tabular_types.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { READ_OPTIONS, toReadOptions } from "./tables/table_options.ts";
 import { KEEP_COPY, replaceOption } from "../backup/file_options.ts";
 
@@ -20,7 +20,6 @@ export const LOAD = clientCommand({
   name: "load",
   summary: "import a SQLite database, a SQL script, or a CSV or JSON file",
   args: [
-    URL_ARGUMENT,
     DATABASE_ARGUMENT,
     {
       name: "<file>",

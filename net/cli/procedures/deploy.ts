@@ -2,7 +2,6 @@ import { type DatabaseOutcome, eachDatabase } from "../../client/each_database.t
 import type { PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
@@ -20,7 +19,7 @@ export interface Deployed {
 export const DEPLOY = clientCommand({
   name: "deploy",
   summary: "deploy a module of stored procedures to one or more databases",
-  args: [URL_ARGUMENT, {
+  args: [{
     name: "<file>",
     help: "TypeScript or JavaScript file that exports procedures({ … })",
   }],

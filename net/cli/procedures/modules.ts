@@ -2,7 +2,7 @@ import type { ModuleTimers } from "../../../core/sql/procedures/built_in/timers.
 import { LIBRARY_VERSION } from "../../client/procedures/library_version.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { alignTable, formatBytes } from "../../common/table_format.ts";
 import { callModules } from "./call_modules.ts";
@@ -28,7 +28,7 @@ interface StoredModule {
 export const MODULES = clientCommand({
   name: "modules",
   summary: "list, inspect or remove procedure modules",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT, { name: "[module]", help: "module to inspect or remove" }],
+  args: [DATABASE_ARGUMENT, { name: "[module]", help: "module to inspect or remove" }],
   options: [
     { kind: "boolean", name: "code", default: false, help: "print the module's bundled code" },
     {

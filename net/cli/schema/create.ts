@@ -1,11 +1,11 @@
 import { EXIT } from "../command.ts";
 import { clientCommand, UPLOAD } from "../connection/client_command.ts";
-import { DATABASE_ARGUMENT, URL_ARGUMENT } from "../connection/url_argument.ts";
+import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 
 export const CREATE = clientCommand({
   name: "create",
   summary: "create a database, either empty or from a template",
-  args: [URL_ARGUMENT, DATABASE_ARGUMENT],
+  args: [DATABASE_ARGUMENT],
   options: [
     { kind: "text", name: "from", value: "TEMPLATE", help: "the database to copy" },
     {

@@ -3,7 +3,6 @@ import { markApplied, toSteps } from "../../client/migrate.ts";
 import { isWalraftError, type PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, REQUEST } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
@@ -15,7 +14,6 @@ export const MIGRATE = clientCommand({
   name: "migrate",
   summary: "apply SQL migrations to one or more databases",
   args: [
-    URL_ARGUMENT,
     { name: "<directory>", help: "directory of .sql files, applied in name order, or a single file" },
   ],
   options: [

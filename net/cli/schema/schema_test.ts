@@ -27,7 +27,7 @@ Deno.test("migrate applies files in natural order and skips undo files", async (
     "1_create/migration.sql": "CREATE TABLE note (text)",
     "meta/journal.json": "{}",
   });
-  deepEqual(await runCommand("migrate", node.url, directory.path, "--databases", "shop"), {
+  deepEqual(await runCommand("migrate", "--url", node.url, directory.path, "--databases", "shop"), {
     code: 0,
     out: "shop: applied 6 migrations\ndatabases: 1 changed, 0 unchanged, 0 failed\n",
     err: "",
@@ -40,7 +40,7 @@ Deno.test("migrate applies files in natural order and skips undo files", async (
     `${directory.path}/9_add.sql`,
     "INSERT INTO note VALUES ('nine');\nINSERT INTO note VALUES ('and');\n",
   );
-  const again = await runCommand("migrate", node.url, directory.path, "--databases", "shop");
+  const again = await runCommand("migrate", "--url", node.url, directory.path, "--databases", "shop");
   equal(
     again.out,
     "databases: 0 changed, 1 unchanged, 0 failed\n",
@@ -57,7 +57,14 @@ Deno.test("migrate reports the failing database, file and statement, and continu
   const client = connect(node.url);
   for (const name of ["c-1", "c-2", "other"]) await client.database(name).execute("CREATE TABLE z (x)");
   await client.database("c-2").execute("CREATE TABLE c (x)");
-  const { code, out, err } = await runCommand("migrate", node.url, directory.path, "--databases", "c-*");
+  const { code, out, err } = await runCommand(
+    "migrate",
+    "--url",
+    node.url,
+    directory.path,
+    "--databases",
+    "c-*",
+  );
   equal(code, 1);
   match(err, /^c-2: 2\.sql: Cannot apply migration 2, statement 2 of 2: .*already exists.*\n$/);
   match(out, /databases: 1 changed, 0 unchanged, 1 failed\n$/);
@@ -68,24 +75,24 @@ Deno.test("migrate reports missing databases and files", async () => {
   await using node = new SqliteNode();
   await using directory = await directoryOf({ "notes.txt": "" });
   match(
-    (await runCommand("migrate", node.url, directory.path)).err,
+    (await runCommand("migrate", "--url", node.url, directory.path)).err,
     /specify the databases, such as --database shop/,
   );
   match(
-    (await runCommand("migrate", node.url, directory.path, "--databases", "a")).err,
+    (await runCommand("migrate", "--url", node.url, directory.path, "--databases", "a")).err,
     /has no \.sql files/,
   );
   match(
-    (await runCommand("migrate", node.url, `${directory.path}/none`, "--databases", "a")).err,
+    (await runCommand("migrate", "--url", node.url, `${directory.path}/none`, "--databases", "a")).err,
     /Cannot read the migrations: No such file.*none/,
   );
   await Deno.writeTextFile(`${directory.path}/1.sql`, "SELECT 1");
   match(
-    (await runCommand("migrate", node.url, directory.path, "--databases", "a*")).err,
+    (await runCommand("migrate", "--url", node.url, directory.path, "--databases", "a*")).err,
     /^No database matches a\*; a name without \* creates a database\n$/,
   );
   match(
-    (await runCommand("migrate", node.url, directory.path, "--databases", "template", "a*")).err,
+    (await runCommand("migrate", "--url", node.url, directory.path, "--databases", "template", "a*")).err,
     /^Skipped a\*: it matches no database yet\n$/,
   );
 });
@@ -110,7 +117,14 @@ Deno.test("migrate skips the undo files of other tools", async () => {
   ];
   for (const [i, [up, down]] of layouts.entries()) {
     await using directory = await directoryOf({ [up!]: CREATE, [down!]: DROP });
-    const { out, err } = await runCommand("migrate", node.url, directory.path, "--database", `d${i}`);
+    const { out, err } = await runCommand(
+      "migrate",
+      "--url",
+      node.url,
+      directory.path,
+      "--database",
+      `d${i}`,
+    );
     deepEqual([out.split("\n")[0], err, node.rows(`d${i}`, TABLES)], [`d${i}: applied 1 migration`, "", [{
       name: "a",
     }]], down);
@@ -129,7 +143,7 @@ Deno.test("migrate applies files that only resemble undo files, and reports the 
     "add_payment.sql": "BEGIN;\nCREATE TABLE d (id);\nCOMMIT;\n",
     "README.md": "",
   });
-  deepEqual(await runCommand("migrate", node.url, directory.path, "--database", "shop"), {
+  deepEqual(await runCommand("migrate", "--url", node.url, directory.path, "--database", "shop"), {
     code: 0,
     out: "shop: applied 5 migrations\ndatabases: 1 changed, 0 unchanged, 0 failed\n",
     err: "Skipped 3_seed.go: only .sql files are applied\n" +
@@ -145,7 +159,7 @@ Deno.test("migrate records the whole file, and never rejects a file that is alre
     "2.sql": "CREATE TABLE b (id);\n-- Undo\nDROP TABLE b;",
   };
   await using directory = await directoryOf(files);
-  const migrate = () => runCommand("migrate", node.url, directory.path, "--database", "shop");
+  const migrate = () => runCommand("migrate", "--url", node.url, directory.path, "--database", "shop");
   match(
     (await migrate()).err,
     /^shop: 2\.sql: Cannot apply migration 2: the comment on line 2 may start a section/,
@@ -163,7 +177,7 @@ Deno.test("migrate --baseline takes over a database that another tool has migrat
   await using directory = await directoryOf({ "1_a/up.sql": CREATE, "2_b.sql": "CREATE TABLE b (id)" });
   await connect(node.url).database("shop").execute(CREATE);
   const migrate = (...flags: string[]) =>
-    runCommand("migrate", node.url, directory.path, "--database", "shop", ...flags);
+    runCommand("migrate", "--url", node.url, directory.path, "--database", "shop", ...flags);
   match((await migrate()).err, /already exists.*--baseline FILE\n$/);
   match((await migrate("--baseline", "1")).err, /name one of the migrations, such as 2_b\.sql/);
   match((await migrate("--baseline", "1_a")).out, /^shop: recorded 1 migration as applied\n/);
@@ -186,7 +200,7 @@ Deno.test("types covers the values that SQLite lets a column store, and skips a 
     "CREATE TABLE pair (a INT, b INT NOT NULL, PRIMARY KEY (a, b))",
     "CREATE TABLE exact (k TEXT PRIMARY KEY) STRICT",
   ]);
-  const { code, out, err } = await runCommand("types", node.url, "shop");
+  const { code, out, err } = await runCommand("types", "--url", node.url, "shop");
   deepEqual(out.match(/\w+: [^;]+/g), [
     "k: string | null",
     "j: string | number | null",
@@ -213,7 +227,7 @@ Deno.test("types prints the row type of each table and view", async () => {
       `CREATE TABLE ${name} (a)`
     ),
   ]);
-  const { out } = await runCommand("types", node.url, "shop", "--integers", "bigint");
+  const { out } = await runCommand("types", "--url", node.url, "shop", "--integers", "bigint");
   equal(
     out,
     `// Row types for shop, generated by \`walraft types shop\`.
@@ -257,7 +271,7 @@ Deno.test("migrate applies Flyway's repeatable files last, and again when they c
     "afterMigrate.sql": "INSERT INTO a VALUES (2)",
     "afterMigrateError.sql": DROP,
   });
-  const run = () => runCommand("migrate", node.url, directory.path, "--database", "shop");
+  const run = () => runCommand("migrate", "--url", node.url, directory.path, "--database", "shop");
   match((await run()).err, /^Skipped afterMigrateError\.sql: .*\nSkipped B1__a\.sql: .*\n$/);
   await Deno.writeTextFile(`${directory.path}/V2__b.sql`, "INSERT INTO a VALUES (3)");
   await Deno.writeTextFile(`${directory.path}/R__seed.sql`, "INSERT INTO a VALUES (4)");
@@ -275,8 +289,8 @@ Deno.test("migrate keeps name order for a database in which a repeatable file ra
     "V1__a.sql": CREATE,
     "V2__b.sql": "SELECT 1",
   });
-  const { out, err } = await runCommand("migrate", node.url, directory.path, "--database", "shop");
+  const { out, err } = await runCommand("migrate", "--url", node.url, directory.path, "--database", "shop");
   match(out, /applied 1 migration\n/);
   match(err, /R__v\.sql was applied as a versioned migration/);
-  equal((await runCommand("migrate", node.url, directory.path, "--databases", "none-*")).code, 0);
+  equal((await runCommand("migrate", "--url", node.url, directory.path, "--databases", "none-*")).code, 0);
 });

@@ -16,12 +16,7 @@ export async function runShell(
   options: ShellOptions & ConnectionOptions,
   context: ClientContext,
 ): Promise<number> {
-  const { assumedHost: host, command: commands } = options;
-  if (host !== undefined) {
-    context.output.stderr(
-      `walraft shell: treating "${host}" as a host; to open a database, use --database ${host}\n`,
-    );
-  }
+  const { command: commands } = options;
   const isInteractive = commands.length === 0 && context.input.isTerminal;
   await using session = new ShellSession(
     context.client,

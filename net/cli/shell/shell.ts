@@ -1,5 +1,4 @@
 import { clientCommand } from "../connection/client_command.ts";
-import { isBareHost, URL_ARGUMENT } from "../connection/url_argument.ts";
 import { OUTPUT_MODES, type OutputMode } from "./result_format.ts";
 
 export const SHELL_LEVELS = ["linearizable", "index", "stale"] as const;
@@ -15,17 +14,12 @@ export interface ShellOptions {
   readonly dryRun: boolean;
   /** The history file. If undefined, the default path is used. */
   readonly history: string | undefined;
-  /** Set if the command's only argument was treated as a host, although the user may have meant a database. */
-  readonly assumedHost?: string | undefined;
 }
 
 export const SHELL = clientCommand({
   name: "shell",
   summary: "run SQL interactively or from a script",
-  args: [URL_ARGUMENT, {
-    name: "[database]",
-    help: "database to open, if --url or WALRAFT_URL is set; otherwise use --database",
-  }],
+  args: [{ name: "[database]", help: "database to open" }],
   options: [
     {
       kind: "texts",
@@ -34,7 +28,7 @@ export const SHELL = clientCommand({
       value: "SQL",
       help: "run this SQL or dot command and exit; repeatable, within one session",
     },
-    { kind: "text", name: "database", value: "NAME", default: "main", help: "database to open" },
+    { kind: "text", name: "database", value: "NAME", default: "main", help: "same as the database argument" },
     {
       kind: "text",
       name: "mode",
@@ -72,22 +66,13 @@ export const SHELL = clientCommand({
     },
   ],
   examples: [
-    "walraft shell --database shop",
+    "walraft shell shop",
     'walraft shell --url http://127.0.0.1:4002 --mode csv -c "SELECT * FROM note"',
   ],
   notes:
     `Type .help in the shell to list its commands. On a terminal, BEGIN starts an interactive transaction. In a script
 or dry run, statements between BEGIN and COMMIT are buffered and sent as one transaction.
-With -c or piped input, the first failing statement stops the shell with exit code 1.
-
-If neither --url nor WALRAFT_URL is set, a single argument names a host, for compatibility with older versions.
-In that case, "walraft shell db1" connects to the host db1, and "walraft shell --database db1" opens the
-database db1 on the default node.`,
-  prefersHost: true,
-  read: (given, { words: { url, database } }): ShellOptions => ({
-    ...given,
-    assumedHost: database === undefined && isBareHost(url) ? url : undefined,
-  }),
+With -c or piped input, the first failing statement stops the shell with exit code 1.`,
   endsWithReader: true,
   run: async (options, context) => await (await import("./run_shell.ts")).runShell(options, context),
 });

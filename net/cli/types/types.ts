@@ -2,7 +2,6 @@ import type { Database } from "../../client/mod.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { URL_ARGUMENT } from "../connection/url_argument.ts";
 import { generateTypes, isCurrent, isCurrentWithoutMarks, saveTypes } from "./types_file.ts";
 
 /** The options that `walraft dev` shares. */
@@ -39,7 +38,7 @@ export const TYPE_OPTIONS = [
 export const TYPES = clientCommand({
   name: "types",
   summary: "generate TypeScript types from a schema and its queries",
-  args: [URL_ARGUMENT, { name: "<database>", help: "database name; optional with --migrations" }],
+  args: [{ name: "<database>", help: "database name; optional with --migrations" }],
   options: [
     ...TYPE_OPTIONS,
     {

@@ -215,7 +215,7 @@ function troubleOf(
       return "is running, but the leader cannot reach it; check its server log for peer_refused, " +
         "then check the network and its --advertise-raft";
     }
-    return `is unreachable; restart it, or remove it permanently with walraft member ${url} ${id} --remove`;
+    return `is unreachable; restart it, or remove it permanently with walraft member ${id} --remove --url ${url}`;
   }
   if (typeof response === "object" && response.diskFull) {
     return "has a full disk and is rejecting writes; free up space, and it will resume automatically";

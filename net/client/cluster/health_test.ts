@@ -46,7 +46,7 @@ Deno.test("status reports unreachable nodes and lost quorum", async () => {
   ok(metric(cluster.node(1), "member_silence_seconds") > 3);
   deepStrictEqual(await troubleOf(cluster, 2, [3]), [
     "trouble: node 3 (127.0.0.1:8003) is unreachable; restart it, or remove it permanently with " +
-    "walraft member http://127.0.0.1:8002 3 --remove",
+    "walraft member 3 --remove --url http://127.0.0.1:8002",
   ]);
   cluster.crash(1);
   deepStrictEqual(await troubleOf(cluster, 2, [1, 3]), [

@@ -47,7 +47,7 @@ Deno.test("load reads virtual tables from the dumps of old and new Python versio
       await Deno.writeTextFile(file, dump(writesSchema));
       await connect(node.url).database(`existing-${writesSchema}`).execute("CREATE TABLE other (a)");
       for (const name of [`new-${writesSchema}`, `existing-${writesSchema}`]) {
-        const { code, err } = await runCommand("load", node.url, name, file);
+        const { code, err } = await runCommand("load", "--url", node.url, name, file);
         assert.equal(code, 0, err);
         const found = node.rows(
           name,

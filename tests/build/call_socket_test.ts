@@ -1,7 +1,6 @@
 /** Runs the call socket in real Node.js against real nodes. */
 import { ok } from "node:assert/strict";
-import { RELEASE_0_9, testReleases } from "../cluster/older_program.ts";
-import { eventually, PRESENT_PROGRAM, ProcessCluster } from "../cluster/process_cluster.ts";
+import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { ProcessFleet, QUICK_ELECTION } from "../cluster/process_fleet.ts";
 import { TOKEN, untilMetric } from "../cluster/serving_node.ts";
 import { TestAuthority } from "../support/certificates.ts";
@@ -91,26 +90,4 @@ Deno.test("calls on sockets follow a database to another cluster and back", { ig
     await fleet.ok("a", "move", "written", "--to", name);
     await writers.use(fleet.urlsOf(name)[0]!, "socket");
   }
-});
-
-testReleases("an older node gets HTTP until it is upgraded", [RELEASE_0_9], async ({ program }) => {
-  if (ignore) return;
-  const project = await nodeProject();
-  await using cluster = await ProcessCluster.start(1, [QUICK_ELECTION], program);
-  const node = cluster.nodes[0]!;
-  await using writers = new Writers(project, [node.url], { timeoutMs: 180_000 });
-  await writers.use(node.url, "rejected");
-  if (!await isNodeMissing("node-newest")) {
-    await using newest = new Writers(
-      project,
-      [node.url],
-      { timeoutMs: 180_000, database: "newest" },
-      "node-newest",
-    );
-    await newest.use(node.url, "rejected");
-  }
-  await node.stop();
-  node.program = PRESENT_PROGRAM;
-  node.start();
-  await writers.use(node.url, "socket");
 });

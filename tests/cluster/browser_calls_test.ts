@@ -4,7 +4,6 @@
  */
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
-import { RELEASE_0_2, testReleases } from "./older_program.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 const FIRST = "the-first-admin";
@@ -74,25 +73,3 @@ Deno.test("every node accepts requests from other nodes' consoles and enforces t
     }
   });
 });
-
-testReleases(
-  "older nodes are listed as unresponsive, and the client uses newer ones",
-  [RELEASE_0_2],
-  async ({ program }) => {
-    await using cluster = await ProcessCluster.start(2, ["--exit-with-parent"]);
-    const older = cluster.addNode();
-    older.program = program;
-    older.start();
-    await cluster.ready();
-    const client = connect([older.url, cluster.nodes[0]!.url]);
-    const main = client.database("main");
-    await main.execute("CREATE TABLE t (a)");
-    for (let count = 0; count < 3; count++) {
-      equal((await client.me()).role, "admin");
-      const { members, silentMembers } = await client.traffic();
-      deepStrictEqual([members.map(({ id }) => id), silentMembers], [[1, 2], [3]]);
-      match((await main.backupLink()).path, /^\/v1\/links\//);
-    }
-    deepStrictEqual((await client.health()).trouble, []);
-  },
-);

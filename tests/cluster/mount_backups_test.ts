@@ -6,10 +6,9 @@ import { ReaderGone } from "../../net/cli/terminal/output.ts";
 import { connectMounts } from "../../net/mount/connection/mount_connection.ts";
 import { archived, clientOf, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
 import { capturedContext } from "../support/captured_context.ts";
-import { CALL_MS, directoryRequest, mountDirectory, mountRequest } from "../support/mounted_file.ts";
+import { CALL_MS, mountDirectory, mountRequest } from "../support/mounted_file.ts";
 import { runCommand } from "../support/run_command.ts";
-import { RELEASE_0_9, testReleases } from "./older_program.ts";
-import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
+import { ProcessCluster } from "./process_cluster.ts";
 
 const TOKEN = "the-token-of-the-administrator";
 const INSERT = "INSERT INTO t VALUES (1)";
@@ -135,38 +134,3 @@ Deno.test("a restore from an archive keeps the record, and warns if the files ar
   equal(err.split("\n").length, 2);
   await rejects(node.mountAlone(), RECORDED);
 });
-
-testReleases(
-  "--files needs every node upgraded, and other mounts do not",
-  [RELEASE_0_9],
-  async ({ program }) => {
-    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"], program);
-    const [old, upgraded] = [cluster.nodes[0]!, cluster.addNode()];
-    upgraded.program = PRESENT_PROGRAM;
-    upgraded.start();
-    await cluster.ready();
-    const assertRejected = async (url: string, message: RegExp): Promise<void> => {
-      const mounts = connectMounts({ urls: [url] });
-      try {
-        await rejects(mounts.acquireMount(directoryRequest("web1"), CALL_MS), { message, retry: "never" });
-        const { owner } = await mounts.acquireMount(mountRequest("web2", "shop"), CALL_MS);
-        await mounts.renewMount(owner, CALL_MS, { position: 1 });
-        match((await runCommand("status", "--url", url)).out, /^shop is mounted by web2/m);
-        await mounts.releaseMount(owner, CALL_MS);
-      } finally {
-        mounts.close();
-      }
-    };
-    await assertRejected(
-      old.url,
-      /runs an older version of walraft, which has no --files; upgrade all nodes/,
-    );
-    await assertRejected(upgraded.url, /The leader runs an older version of walraft, which has no --files/);
-    await clientOf(cluster).transfer(2);
-    await eventually("the upgraded node leads", async () => await cluster.leader() === upgraded);
-    await assertRejected(
-      upgraded.url,
-      /node 1 runs an older version of walraft, which has no mounts with --files/,
-    );
-  },
-);

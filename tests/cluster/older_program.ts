@@ -20,8 +20,12 @@ export const RELEASE_0_9 = "1fcd25d649b622805c3664af38dbbe87016fa1dd";
 export const RELEASE_0_10 = "252f1d961f4b85c13a61e3f5f321022bf325ab61";
 export const RELEASE_0_11 = "82751b99f9766cdfed709a112b02497ce88257d0";
 export const RELEASE_0_12 = "494cf57de0f459b59dd9cae37d8f6744e1a34510";
+export const RELEASE_0_13 = "a2044f464a93d0bc41ebfb15ea7d9b64cd2d56ef";
 
-/** The commits of all releases, oldest first. Git servers reject abbreviated hashes. */
+/** The only release whose programs must keep working, and whose nodes can share a cluster with this version. */
+export const LAST_RELEASE = RELEASE_0_13;
+
+/** The commits of all releases, oldest first. The stored data of each must open. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
   FIRST_RELEASE,
   SECOND_RELEASE,
@@ -36,15 +40,12 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_10,
   RELEASE_0_11,
   RELEASE_0_12,
+  RELEASE_0_13,
 ];
 
-/** The releases that have no procedures, write options, branches or archive. */
-export const RELEASES_TO_0_2: readonly string[] = RELEASES.slice(0, RELEASES.indexOf(RELEASE_0_3));
-export const RELEASES_FROM_0_3: readonly string[] = RELEASES.slice(RELEASES.indexOf(RELEASE_0_3));
-
 /** The releases that this run covers. A rotating run covers the newest release and one older one. */
-export const COVERED_RELEASES: readonly string[] = isRotating
-  ? [...rotating("older releases", RELEASES.slice(0, -1), 1), ...RELEASES.slice(-1)]
+const COVERED_RELEASES: readonly string[] = isRotating
+  ? [...rotating("older releases", RELEASES.slice(0, -1), 1), LAST_RELEASE]
   : inPart(RELEASES);
 
 export interface Release {
@@ -81,7 +82,7 @@ export function testReleases(
 export async function readyToStart(release: Release): Promise<Release> {
   const { commit, directory, program } = release;
   const config = `--config=${directory}/deno.json`;
-  if (commit !== RELEASES.at(-1) || !Deno.env.get("TEST_PROGRAM")) {
+  if (commit !== LAST_RELEASE || !Deno.env.get("TEST_PROGRAM")) {
     // Otherwise, the nodes of the first cluster would each transpile the release.
     await run(Deno.execPath(), "cache", config, program);
     return release;

@@ -2,7 +2,6 @@ import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/st
 import { runCommandLine } from "../../net/cli/command_line.ts";
 import { connect, type Database, isWalraftError } from "../../net/client/mod.ts";
 import { capturedContext } from "../support/captured_context.ts";
-import { SECOND_RELEASE, testReleases } from "./older_program.ts";
 import { ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -262,32 +261,3 @@ Deno.test("SQL scripts", async (test) => {
     match(piped.stderr, /line 1: .*table t already exists/);
   });
 });
-
-// This release runs batches with foreign keys off, but does not check for violations afterward.
-testReleases(
-  "an older leader does not ignore a batch's foreign key option",
-  [SECOND_RELEASE],
-  async ({ program }) => {
-    await using cluster = await ProcessCluster.empty();
-    const [leader, member] = [cluster.addNode(), cluster.addNode()];
-    leader.program = program;
-    leader.start();
-    await cluster.ready();
-    member.start();
-    await cluster.ready();
-    strictEqual(await cluster.leader(), leader);
-    // Create a new client for each call, so that the client does not know the leader and goes through the
-    // follower. The leader runs the older version and would reject the unknown field in a direct request.
-    const through = () => connect(member.url, { database: "main", discover: false });
-    const db = through();
-    await db.batch(FAMILY);
-    await rejects(
-      through().batch(["DELETE FROM parent"], { foreignKeys: "off" }),
-      /the leader runs an older version.*; upgrade/,
-    );
-    await rejects(db.migrate([REBUILD]), /foreign_keys/);
-    strictEqual(await childRows(db), 3);
-    await through().batch(["DELETE FROM parent"], { foreignKeys: "unchecked" });
-    strictEqual(await childRows(db), 3);
-  },
-);

@@ -1,11 +1,11 @@
 /**
- * Tests a rolling upgrade from release 0.3 or later. Before the upgrade, the release's CLI and client create
+ * Tests a rolling upgrade from the last release. Before the upgrade, the release's CLI and client create
  * modules, jobs, branches and an archive.
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { archived, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
-import { type Release, RELEASES_FROM_0_3, testReleases } from "./older_program.ts";
+import { LAST_RELEASE, type Release, testReleases } from "./older_program.ts";
 import { eventually, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -31,7 +31,7 @@ type OlderClient = any;
 
 testReleases(
   "modules, jobs, branches and the archive survive a rolling upgrade under load",
-  RELEASES_FROM_0_3,
+  [LAST_RELEASE],
   upgrade,
 );
 

@@ -2,9 +2,8 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
 import { WebSocket } from "ws";
-import { RELEASE_0_12 } from "./older_program.ts";
+import { LAST_RELEASE } from "./older_program.ts";
 import { type NodeProcess, PRESENT_PROGRAM } from "./process_cluster.ts";
-import { walraft } from "./run_walraft.ts";
 import { lead, startAll, testUpgrades, UPGRADE_FLAGS } from "./upgrade_cluster.ts";
 
 const TOKEN = "the-first-admin";
@@ -94,7 +93,7 @@ async function checkUnwantedRows(node: NodeProcess): Promise<void> {
 
 testUpgrades(
   "libSQL drivers get exact values at an upgraded follower",
-  [RELEASE_0_12],
+  [LAST_RELEASE],
   [...UPGRADE_FLAGS, "--token", TOKEN],
   async (cluster, release) => {
     const [older, follower, newer] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
@@ -102,8 +101,6 @@ testUpgrades(
     await older.execute("CREATE TABLE t (a)");
     const grants = [{ database: "main", right: "read" }];
     const { body: { token: reader } } = await older.request("POST", "/v1/tokens", { grants });
-    const compat = ["compat", "--url", older.url, "main", "--libsql-errors", "libsql", "--token", TOKEN];
-    match((await walraft(compat)).stdout, /^main .* libsql$/m, "an older cluster stores the setting");
     for (const node of [follower, newer]) {
       await node.stop();
       node.program = PRESENT_PROGRAM;

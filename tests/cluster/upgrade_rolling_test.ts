@@ -6,7 +6,7 @@ import { changeComputed, checkComputed, createComputed } from "./build_dependent
 import { checkCluster } from "./crash_check.ts";
 import { CrashLoad } from "./crash_load.ts";
 import { CrashModel } from "./crash_model.ts";
-import { FIRST_RELEASE, type Release, RELEASES } from "./older_program.ts";
+import { LAST_RELEASE, type Release } from "./older_program.ts";
 import { type NodeProcess, PRESENT_PROGRAM, type ProcessCluster } from "./process_cluster.ts";
 import { MISSED_MEGABYTES, ready, testUpgrades, UPGRADE_FLAGS, writeOnce } from "./upgrade_cluster.ts";
 
@@ -18,25 +18,14 @@ const CONNECTION_COUNT = 3;
 const WRITES_BETWEEN = 100;
 const FLAGS = ["--cluster-secret=a-secret-for-the-upgrade-of-a-cluster", ...UPGRADE_FLAGS];
 
-/** The program and flags that a node runs during one phase. */
-interface Version {
-  readonly program: string;
-  readonly flags: readonly string[];
-}
-
 testUpgrades(
   "a rolling upgrade and downgrade under load loses and duplicates no write",
-  RELEASES,
+  [LAST_RELEASE],
   FLAGS,
   upgradeAndReturn,
 );
 
-async function upgradeAndReturn(cluster: ProcessCluster, { commit, program }: Release): Promise<void> {
-  const older: Version = { program, flags: [] };
-  const present: Version = { program: PRESENT_PROGRAM, flags: [] };
-  // The intermediate step of a two-step upgrade. A cluster with a secret needs this step after the first
-  // release, which does not encrypt peer traffic.
-  const between: Version = { program: PRESENT_PROGRAM, flags: ["--allow-old-members"] };
+async function upgradeAndReturn(cluster: ProcessCluster, { program: older }: Release): Promise<void> {
   for (const node of cluster.nodes) start(node, older);
   await ready(cluster);
   const model = new CrashModel();
@@ -47,14 +36,14 @@ async function upgradeAndReturn(cluster: ProcessCluster, { commit, program }: Re
   await writeOnce(cluster, "main", false);
   load.resume();
   try {
-    for (const next of commit === FIRST_RELEASE ? [between, present, between, older] : [present, older]) {
+    for (const next of [PRESENT_PROGRAM, older]) {
       await replaceAll(cluster, load, next);
       await load.pause();
       await checkCluster(cluster, model);
       await checkComputed(cluster);
       load.resume();
       // This database is not written again until after the downgrade.
-      if (next === present) await writeOnce(cluster, "resting", false);
+      if (next === PRESENT_PROGRAM) await writeOnce(cluster, "resting", false);
     }
     ok(load.readCount > 0 && load.replayCount > 0, "the workload made no reads or no retries");
     await writeOnce(cluster, "resting", true);
@@ -69,13 +58,12 @@ async function upgradeAndReturn(cluster: ProcessCluster, { commit, program }: Re
 async function replaceAll(
   cluster: ProcessCluster,
   load: CrashLoad,
-  version: Version,
+  program: string,
 ): Promise<void> {
   for (const node of cluster.nodes) {
     await node.stop();
-    const isOtherProgram = node.program !== version.program;
-    if (isOtherProgram && node === cluster.nodes.at(-1)) await load.growLog(MISSED_MEGABYTES);
-    start(node, version);
+    if (node === cluster.nodes.at(-1)) await load.growLog(MISSED_MEGABYTES);
+    start(node, program);
     await load.guard(ready(cluster));
     await writeOnce(cluster, "main", true);
     await changeComputed(node);
@@ -83,8 +71,7 @@ async function replaceAll(
   }
 }
 
-function start(node: NodeProcess, { program, flags }: Version): void {
+function start(node: NodeProcess, program: string): void {
   node.program = program;
-  node.extra.splice(FLAGS.length, Infinity, ...flags);
   node.start();
 }

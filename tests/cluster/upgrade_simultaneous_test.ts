@@ -1,4 +1,4 @@
-/** Tests replacing all nodes of a cluster at the same time. */
+/** Tests that every release's data directories open, by replacing all nodes of a cluster at the same time. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { utf16File } from "../support/utf16_file.ts";
 import { changeComputed, checkComputed, createComputed, run } from "./build_dependent_data.ts";
@@ -7,13 +7,14 @@ import { type NodeProcess, PRESENT_PROGRAM, type ProcessCluster } from "./proces
 import { lead, ready, startAll, testUpgrades, UPGRADE_FLAGS, writeOnce } from "./upgrade_cluster.ts";
 
 testUpgrades(
-  "simultaneous upgrade and downgrade after kill -9 and a lost disk",
+  "simultaneous upgrade after kill -9 and a lost disk",
   RELEASES,
   UPGRADE_FLAGS,
   async (cluster, { commit, program }) => {
     await startAll(cluster, program);
     const [first, , last] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
     await createComputed(first, "older");
+    await writeOnce(cluster, "resting", false);
     // Only the first release accepts UTF-16 databases by default.
     const utf16 = commit === FIRST_RELEASE ? ["utf16"] : [];
     for (const name of utf16) await uploadUtf16(first, name);
@@ -26,7 +27,7 @@ testUpgrades(
     await ready(cluster);
     await lead(last);
     await createComputed(last, "present");
-    await writeOnce(cluster, "resting", false);
+    await writeOnce(cluster, "resting", true);
     const check = async (): Promise<void> => {
       for (const name of ["older", "present"]) {
         await changeComputed(first, name);
@@ -36,7 +37,7 @@ testUpgrades(
     };
     await check();
     for (const node of cluster.nodes) await node.kill();
-    await startAll(cluster, program);
+    await startAll(cluster, PRESENT_PROGRAM);
     await check();
     await writeOnce(cluster, "resting", true);
   },

@@ -1,5 +1,5 @@
 /** Checks that no golden file has changed since the first release that included it. */
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { ok, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { RELEASES, releaseStep } from "../cluster/older_program.ts";
 
@@ -35,9 +35,4 @@ Deno.test("released golden files are unchanged, except for appended frames", asy
       }
     });
   }
-});
-
-Deno.test("every release has a recorded public interface", () => {
-  const recorded = Array.from(Deno.readDirSync(`${PRESENT}surface`), ({ name }) => name.split(".")[0]);
-  deepStrictEqual(recorded.sort(), RELEASES.map((commit) => commit.slice(0, 7)).sort());
 });

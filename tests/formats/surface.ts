@@ -1,17 +1,17 @@
 /**
  * Extracts a version's public interface: options, exports, the HTTP API, metrics, events, dot commands and
- * dqlite requests. `surface/` records it for each release, and `surface_test.ts` checks the
- * current version against those files.
+ * dqlite requests. `surface.json` records it for the last release, and `surface_test.ts` checks the current
+ * version against that file.
  *
- * To record a release: `deno run -A tests/formats/surface.ts COMMIT`
+ * To record the last release: `deno run -A tests/formats/surface.ts && deno fmt`
  */
 import { fail } from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
-import { extractRelease } from "../cluster/older_program.ts";
+import { extractRelease, LAST_RELEASE } from "../cluster/older_program.ts";
 import { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import type { Schema } from "./openapi_cover.ts";
-import { writeSurfaceText } from "./surface_files.ts";
+
+export const SURFACE_FILE: URL = new URL("surface.json", import.meta.url);
 
 export interface Surface {
   readonly commit: string;
@@ -113,38 +113,10 @@ function membersOf({ declarations }: DocSymbol, all: readonly DocSymbol[]): stri
   });
 }
 
-/** Returns the current and former names of the server log's events. */
+/** Returns the names of the server log's events. */
 async function readEvents(root: string): Promise<string[]> {
-  const table = `${root}core/base/monitoring/log_events.ts`;
-  if (!existsSync(table)) return await findUntypedEvents(root);
-  const { LOG_EVENTS, FORMER_NAMES } = await import(table);
-  return [...Object.keys(LOG_EVENTS), ...Object.values<string[]>(FORMER_NAMES).flat()].sort();
-}
-
-/** Before version 0.8, the names are in `event()` calls and in the tables of levels and former names. */
-async function findUntypedEvents(root: string): Promise<string[]> {
-  const events = new Set<string>();
-  for (const directory of ["core", "net"]) {
-    for await (const text of sourcesIn(`${root}${directory}`)) {
-      for (const [, name] of text.matchAll(/\bevent\(\s*"([a-z_]+)"/g)) events.add(name as string);
-    }
-  }
-  const levels = await Deno.readTextFile(`${root}core/host/console_events.ts`);
-  for (const [, name] of levels.matchAll(/^ +([a-z_]+): "(?:debug|info|warn|error)",$/gm)) {
-    events.add(name as string);
-  }
-  for (const [, former] of levels.matchAll(/^ +[a-z_]+: (\[.*\]),$/gm)) {
-    for (const name of JSON.parse(former as string)) events.add(name);
-  }
-  return [...events].sort();
-}
-
-async function* sourcesIn(directory: string): AsyncGenerator<string> {
-  for await (const { name, isDirectory } of Deno.readDir(directory)) {
-    const path = `${directory}/${name}`;
-    if (isDirectory) yield* sourcesIn(path);
-    else if (name.endsWith(".ts") && !/_(test|soak)\.ts$/.test(name)) yield await Deno.readTextFile(path);
-  }
+  const { LOG_EVENTS } = await import(`${root}core/base/monitoring/log_events.ts`);
+  return Object.keys(LOG_EVENTS).sort();
 }
 
 /** Starts a node to collect the parts of the interface that are available only at run time. */
@@ -173,7 +145,7 @@ async function askNode(root: string): Promise<Pick<Surface, "metrics" | "dotComm
 }
 
 if (import.meta.main) {
-  const [commit = fail("Specify the release's full commit hash")] = Deno.args;
-  const { directory } = await extractRelease(commit);
-  writeSurfaceText(commit, `${JSON.stringify(await readSurface(`${directory}/`, commit), undefined, 2)}\n`);
+  const { directory } = await extractRelease(LAST_RELEASE);
+  const surface = await readSurface(`${directory}/`, LAST_RELEASE);
+  Deno.writeTextFileSync(SURFACE_FILE, JSON.stringify(surface));
 }

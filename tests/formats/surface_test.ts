@@ -1,13 +1,12 @@
-/** Checks that the current version supports each release's public interface, as recorded by `surface.ts`. */
-import { deepEqual, ok } from "node:assert/strict";
+/** Checks that the current version supports the last release's public interface, except for announced changes. */
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { LAST_RELEASE } from "../cluster/older_program.ts";
+import { REMOVED } from "../releases/announced.ts";
 import { openapiLosses } from "./openapi_cover.ts";
-import { type Option, readSurface, type Surface } from "./surface.ts";
-import { readSurfaceTexts } from "./surface_files.ts";
+import { type Option, readSurface, type Surface, SURFACE_FILE } from "./surface.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-
-const releases: Surface[] = readSurfaceTexts().map((text) => JSON.parse(text));
 
 /** Returns the names that are missing from `now`. */
 const lost = (then: readonly string[], now: readonly string[]) => then.filter((name) => !now.includes(name));
@@ -24,14 +23,6 @@ function lostExports(then: readonly string[], now: readonly string[] = []): stri
     return type === name || listed.has(type) || !now.includes(type);
   });
 }
-
-/**
- * Accepted differences from the older OpenAPI document. That document allowed any number as a member ID, but
- * real IDs were always within the new bounds.
- */
-const CORRECTED = ["maximum is lower", "minimum is higher"].map((change) =>
-  `POST /v1/cluster/members/{member} ?member: ${change}`
-);
 
 /** An option that accepted one string may now accept several. */
 const takes = (now: string, then: string) => now === then || (now === "texts" && then === "text");
@@ -51,30 +42,36 @@ function lostOptions(command: string, then: readonly Option[], now: readonly Opt
   });
 }
 
-Deno.test("every release's public interface is still supported", async (test) => {
-  const present = await readSurface(ROOT, "");
-  for (const release of releases) {
-    const name = `${release.version} (${release.commit.slice(0, 7)})`;
-    await test.step(`${name}: options`, () => {
-      const missing = Object.entries(release.options).flatMap(([command, options]) =>
-        lostOptions(command, options, present.options[command])
-      );
-      deepEqual(missing, []);
-    });
-    await test.step(`${name}: exports`, () => {
-      const missing = Object.entries(release.exports).flatMap(([module, names]) =>
-        lostExports(names, present.exports[module]).map((each) => `${each} of ${module}`)
-      );
-      deepEqual(missing, []);
-    });
-    await test.step(`${name}: metrics, events, dot commands and dqlite requests`, () => {
-      for (const list of ["metrics", "events", "dotCommands"] as const) {
-        ok(release[list].length > 0, list);
-        deepEqual(lost(release[list], present[list]), []);
-      }
-      deepEqual({ ...present.dqliteRequests, ...release.dqliteRequests }, present.dqliteRequests);
-    });
-    await test.step(`${name}: HTTP API`, () =>
-      deepEqual(lost(openapiLosses(release.openapi, present.openapi), CORRECTED), []));
-  }
+/** Describes each part of the release's interface that the present one lacks or has changed. */
+function losses(release: Surface, present: Surface): string[] {
+  const lists = (["metrics", "events", "dotCommands"] as const).flatMap((list) => {
+    ok(release[list].length > 0, list);
+    return lost(release[list], present[list]).map((name) => `${list}: ${name}`);
+  });
+  return [
+    ...Object.entries(release.options).flatMap(([command, options]) =>
+      lostOptions(command, options, present.options[command])
+    ),
+    ...Object.entries(release.exports).flatMap(([module, names]) =>
+      module in present.exports
+        ? lostExports(names, present.exports[module]).map((each) => `${each} of ${module}`)
+        : [`module ${module}`]
+    ),
+    ...lists,
+    ...Object.entries(release.dqliteRequests).filter(([kind, type]) => present.dqliteRequests[kind] !== type)
+      .map(([kind]) => `dqlite request ${kind}`),
+    ...openapiLosses(release.openapi, present.openapi),
+  ];
+}
+
+Deno.test("the last release's public interface is still supported, except for announced removals", async () => {
+  const release: Surface = JSON.parse(Deno.readTextFileSync(SURFACE_FILE));
+  equal(release.commit, LAST_RELEASE, "record the last release with surface.ts");
+  const found = losses(release, await readSurface(ROOT, ""));
+  deepEqual(found.filter((loss) => !REMOVED.some(({ losses }) => losses.test(loss))), []);
+  deepEqual(
+    REMOVED.filter(({ losses }) => !found.some((loss) => losses.test(loss))),
+    [],
+    "nothing was removed",
+  );
 });

@@ -1,7 +1,6 @@
 /** A named database's mode on a successor, and in the file that remains after leaving. */
-import { doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
-import { RELEASE_0_10, testReleases } from "../cluster/older_program.ts";
-import { PRESENT_PROGRAM, ProcessCluster } from "../cluster/process_cluster.ts";
+import { doesNotMatch, rejects, strictEqual } from "node:assert/strict";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { script } from "./connections.ts";
 import { lacksFuse, MountProcess, walraft } from "./mount_process.ts";
 
@@ -81,24 +80,3 @@ Deno.test("mount: a named database's mode", { ignore }, async (t) => {
     },
   );
 });
-
-testReleases(
-  "a mount keeps its own mode on a node that cannot store it",
-  ignore ? [] : [RELEASE_0_10],
-  async ({ program }) => {
-    await using cluster = await ProcessCluster.empty(["--exit-with-parent"]);
-    const node = cluster.addNode();
-    node.program = program;
-    node.start();
-    await cluster.ready();
-    await onMount(cluster, "old", "a", `${CREATE}; chmod 660 app.db`);
-    match(await walraft(cluster, "status"), /^old /m);
-    await node.stop();
-    node.program = PRESENT_PROGRAM;
-    node.start();
-    await cluster.ready();
-    // The machine with the default mode starts first.
-    await onMount(cluster, "old", "b", "true");
-    strictEqual(await onMount(cluster, "old", "a", "true"), "660 wal");
-  },
-);

@@ -1,6 +1,6 @@
-/** Mounts of this release and of earlier ones follow each other, and take turns on one directory. */
+/** Mounts of this release and of the last one take turns on one directory. Journals that 0.12.0 left are still rolled back. */
 import { doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
-import { type Release, RELEASE_0_10, RELEASE_0_12, testReleases } from "../cluster/older_program.ts";
+import { LAST_RELEASE, type Release, RELEASE_0_12, testReleases } from "../cluster/older_program.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { insertRows, script, ShellConnection, sqlite } from "./connections.ts";
 import { lacksFuse, MOUNT_LAUNCHER, MountProcess } from "./mount_process.ts";
@@ -17,7 +17,7 @@ function launcherOf({ directory, program }: Release) {
 
 testReleases(
   "mount --files: takeovers between releases",
-  await lacksFuse() ? [] : [RELEASE_0_10, RELEASE_0_12],
+  await lacksFuse() ? [] : [LAST_RELEASE],
   async (release) => {
     await using cluster = await ProcessCluster.start(1);
     await using mounts = new AsyncDisposableStack();

@@ -6,7 +6,7 @@ import { type Case, textOf } from "../mysql/differential/statement.ts";
 import { type Judgment, outcomeOf, Tester } from "../mysql/differential/tester.ts";
 import { differenceOf, isDefinite, isSame } from "../mysql/differential/verdict.ts";
 import type { Result } from "../mysql/packet_client.ts";
-import { Corrections } from "./corrections.ts";
+import { Corrections } from "./announced.ts";
 import type { Versions } from "./release_node.ts";
 
 const SHRINKS_MAX = 3;
@@ -87,7 +87,7 @@ export async function compareMysql(versions: Versions, seed: number, statements:
   const tester = new ReleaseTester({
     release: await open(versions.release.mysqlPort),
     present: await open(versions.present.mysqlPort),
-    corrections: new Corrections(versions.commit),
+    corrections: new Corrections(),
     mysql: () => mysql ??= openMysql(),
   });
   await tester.run(seed, statements);

@@ -5,7 +5,7 @@ import { generateScript } from "../scripts/generate.ts";
 import { type Script, statementsIn, textOf } from "../scripts/script.ts";
 import { type Failure, judge, type Verdict } from "../scripts/verdict.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
-import { Corrections } from "./corrections.ts";
+import { Corrections } from "./announced.ts";
 import type { Versions } from "./release_node.ts";
 
 /** Shrinking takes far longer than finding a difference. */
@@ -16,8 +16,8 @@ const SHRINKS_MAX = 3;
  * @returns a description of each difference that is not a listed correction
  */
 export async function compareScripts(versions: Versions, seed: number, count: number): Promise<string[]> {
-  const { commit, release, present } = versions;
-  const corrections = new Corrections(commit);
+  const { release, present } = versions;
+  const corrections = new Corrections();
   const random = new SeededRandom(seed);
   const differences: string[] = [];
   for (let i = 0; i < count; i++) {

@@ -1,4 +1,4 @@
-/** Pins a program for 0.8.0 that needs a fleet, which the programs in `programs/` cannot have. */
+/** Tests a MySQL user that 0.8.0 stored in only one cluster of a fleet. */
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { RELEASE_0_8, releaseStep } from "../cluster/older_program.ts";
 import { PRESENT_PROGRAM } from "../cluster/process_cluster.ts";

@@ -14,8 +14,6 @@ const HANG_MS = 120_000;
 
 export interface Program {
   readonly name: string;
-  /** The commit of the release to compare with, if that is not the previous one. Use it if a later release broke the program. */
-  readonly release?: string;
   run(context: ProgramContext): Promise<void>;
 }
 

@@ -50,8 +50,6 @@ export class ReleaseNode extends ScriptTarget implements AsyncDisposable {
 
 /** The two sides of a comparison. */
 export interface Versions {
-  /** The commit of the release. */
-  readonly commit: string;
   readonly release: ReleaseNode;
   readonly present: ReleaseNode;
 }

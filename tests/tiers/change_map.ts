@@ -37,12 +37,11 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/node/start/": "cluster/bootstrap cluster/members cluster/recover",
   "core/pages/": "core/group/ core/node/ node/ formats/ sim/sim_ cluster/history",
   "core/raft/": "core/node/ node/ explore/ paper/ scenarios/ sim/ cluster/members",
-  "core/service/": "core/node/ node/ net/server/ cluster/older_clients",
+  "core/service/": "core/node/ node/ net/server/ cluster/released_client",
   "core/sql/": "core/executor/ scripts/ cluster/real_data cluster/temporary",
   "core/sql/journal/": "net/server/sessions/ isolation/ sim/serial",
-  "core/sql/procedures/":
-    `net/client/procedures/ cluster/calls cluster/deploy cluster/downgraded_modules cluster/jobs_
-    cluster/procedures cluster/upgrade_requirements`,
+  "core/sql/procedures/": `net/client/procedures/ cluster/calls cluster/deploy cluster/jobs_
+    cluster/procedures`,
   "core/sql/rebuilds/": "clients/migrations clients/rebuilds cluster/scripts",
   "core/sql/recording/": "core/group/live/ cluster/live_queries",
   "core/sql/vectors/": "clients/vectors",
@@ -88,7 +87,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/mount/": "mount/ cluster/mount_",
   "net/node/":
     "cluster/bootstrap cluster/limits cluster/serving_ cluster/shutdown clients/restarts embedded/",
-  "net/options/": "net/cli/ cluster/older_clients cluster/upgrade_lenient",
+  "net/options/": "net/cli/",
   "net/peer/": "contracts/ cluster/member_tls cluster/secrets cluster/upgrade_simultaneous",
   "net/protocols/dqlite/": "dqlite/ clients/values",
   "net/protocols/grpsqlite/": "grpsqlite/",
@@ -98,8 +97,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/protocols/mount/": "mount/ cluster/mount_",
   "net/protocols/mysql/": `net/protocols/mysql/ mysql/ clients/migrations clients/mysql clients/wordpress
     clients/values cluster/mysql_upgrade`,
-  "net/server/": "cluster/limits cluster/older_clients",
-  "net/server/access/": "clients/teams cluster/access cluster/rotation cluster/tenants cluster/upgrade_teams",
+  "net/server/": "cluster/limits cluster/released_client",
+  "net/server/access/": "clients/teams cluster/access cluster/rotation cluster/tenants",
   "net/server/http/":
     "net/client/ build/call_socket cluster/arrival cluster/client_ cluster/monitoring cluster/write_read",
   "net/server/processes/": "cluster/serving_",

@@ -21,8 +21,8 @@ import {
   CORE_FILES,
   isPlacedByCost,
   isTestFile,
-  ROLLING_UPGRADE,
   SERVING_FILES,
+  STORED_RELEASES,
   TAKING_TURNS,
   type Tier,
 } from "./tiers.ts";
@@ -101,10 +101,10 @@ export function testsForChange(
   return tests.filter((test) => selected.has(test));
 }
 
-/** Every file outside the first tier once, and a rolling upgrade from each release. */
+/** Every file outside the first tier once, and the data directories of every release. */
 export function releaseJobs(all: readonly string[], rotation: string): Job[] {
-  const files = selectFiles(all, [], "extended").filter((file) => file !== ROLLING_UPGRADE);
-  return [...jobsOf(files, rotation), ...wholeJobsOf(ROLLING_UPGRADE)];
+  const files = selectFiles(all, [], "extended").filter((file) => file !== STORED_RELEASES);
+  return [...jobsOf(files, rotation), ...wholeJobsOf(STORED_RELEASES)];
 }
 
 /** Everything that a rotation or a reduced size leaves out. */

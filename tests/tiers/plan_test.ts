@@ -3,7 +3,7 @@ import { repositoryFiles } from "../tidy/repository_files.ts";
 import { selectFiles } from "./jobs.ts";
 import { planOf, releaseJobs, soakJobs, testsForChange } from "./plan.ts";
 import { PROGRAMS, TestCode } from "./test_code.ts";
-import { CORE_FILES, ROLLING_UPGRADE, SOAK_PARTS, TAKING_TURNS } from "./tiers.ts";
+import { CORE_FILES, SOAK_PARTS, STORED_RELEASES, TAKING_TURNS } from "./tiers.ts";
 
 const files = await repositoryFiles();
 const all = [...files.keys()];
@@ -44,10 +44,10 @@ Deno.test("a selection names only the programs that its tests need, and .ci/inst
 Deno.test("the release check has every file outside the first tier, and upgrades without a rotation", () => {
   const jobs = releaseJobs(all, "e607fefe");
   deepStrictEqual(new Set(jobs.flatMap((job) => job.files)), new Set(selectFiles(all, [], "extended")));
-  const upgrades = jobs.filter((job) => job.files.includes(ROLLING_UPGRADE));
+  const upgrades = jobs.filter((job) => job.files.includes(STORED_RELEASES));
   deepStrictEqual(
     upgrades.map(({ environment }) => [environment.TEST_ROTATION, environment.TEST_PART]),
-    [1, 2, 3, 4, 5].map((part) => ["", `${part}/5`]),
+    [1, 2, 3].map((part) => ["", `${part}/3`]),
   );
 });
 
@@ -55,7 +55,7 @@ Deno.test("the soak has every file with a matrix or a reduced size", () => {
   const soaked = new Set(soakJobs(all, code).flatMap((job) => job.files));
   const expected = [
     ...Object.keys(SOAK_PARTS),
-    "tests/cluster/upgrade_teams_test.ts",
+    "tests/cluster/upgrade_features_test.ts",
     "core/log/log_crash_test.ts",
   ];
   deepStrictEqual(expected.filter((file) => !soaked.has(file)), []);

@@ -86,7 +86,7 @@ export const CORE_FILES: readonly string[] = [
 export const TAKING_TURNS = { cpuSecondsMin: 10, groups: 3 } as const;
 
 /** The release check runs this file for every release. */
-export const ROLLING_UPGRADE = "tests/cluster/upgrade_rolling_test.ts";
+export const STORED_RELEASES = "tests/cluster/upgrade_simultaneous_test.ts";
 
 /**
  * The number of jobs among which the soak divides a file's matrices. A file with one matrix inside another must not
@@ -96,9 +96,7 @@ export const SOAK_PARTS: Readonly<Record<string, number>> = {
   "bench/smoke_soak.ts": 4,
   "core/sql/recording/soundness_soak.ts": 2,
   "tests/cluster/mysql_upgrade_test.ts": 3,
-  "tests/cluster/upgrade_features_test.ts": 3,
-  [ROLLING_UPGRADE]: 5,
-  "tests/cluster/upgrade_simultaneous_test.ts": 3,
+  [STORED_RELEASES]: 3,
   "tests/explore/explore_soak.ts": 4,
   "tests/mount/files_kill_test.ts": 3,
   "tests/mount/files_operations_test.ts": 2,

@@ -1,6 +1,5 @@
 /** Applications that use the TypeScript client, on a node and with `local()`. */
 import type { Database } from "../../../net/client/database.ts";
-import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program, ProgramContext } from "../program.ts";
 
 const PLANS =
@@ -12,11 +11,9 @@ type Shared = Pick<Database, "query" | "first" | "execute" | "batch" | "transact
 function everywhere(
   name: string,
   work: (db: Shared, note: ProgramContext["note"]) => Promise<void>,
-  pin: Pick<Program, "release"> = {},
 ): Program {
   return {
     name,
-    ...pin,
     async run({ db, modules, note }) {
       const local = modules.local();
       for (const [place, each] of [["node", db], ["local", local]] as const) {
@@ -65,7 +62,7 @@ export const CLIENT_PROGRAMS: readonly Program[] = [
       db.transaction((tx) => tx.execute("UPDATE plan SET price = 0 WHERE id = 2").then(price)),
     );
     await note("after adding a job", db.transaction((tx) => tx.jobs.add("mail.x", 1).then(price)));
-  }, { release: RELEASE_0_6 }),
+  }),
   everywhere("the cache stores values", async (db, note) => {
     await db.cache.set("user:7", { name: "Ann", tags: [1, null] });
     await note("stored", db.cache.get("user:7"));
@@ -74,7 +71,6 @@ export const CLIENT_PROGRAMS: readonly Program[] = [
   }),
   {
     name: "the client passes options to fetch",
-    release: RELEASE_0_6,
     async run({ db, url, modules, note }) {
       await db.migrate([PLANS]);
       // Frameworks such as Next.js replace fetch, and decide by this option whether a page can be cached.

@@ -1,5 +1,4 @@
 /** Commands as shell scripts use them: their exit codes, and the output that programs read. */
-import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program } from "../program.ts";
 
 const ITEMS: readonly string[] = [
@@ -82,15 +81,10 @@ export const COMMAND_PROGRAMS: readonly Program[] = [
   },
   {
     name: "a database is reset with an empty script, without leaving a copy",
-    release: RELEASE_0_6,
-    async run({ db, url, modules, note, rows, exitCode, command, file }) {
+    async run({ db, url, modules, note, rows, exitCode, file }) {
       await db.batch(ITEMS);
-      // Release 0.6 keeps no copy, and lacks the flag.
-      const flags = (await command(["load", "--help"])).out.includes("keep-copy")
-        ? ["--keep-copy=false"]
-        : [];
       const script = file("empty.sql", "PRAGMA user_version = 0;\n");
-      await note("exit code", exitCode("load", db.name, script, "--replace", ...flags));
+      await note("exit code", exitCode("load", db.name, script, "--replace", "--keep-copy=false"));
       await note("rows", rows(CONTENTS));
       await note("copies", (await new modules.Client(url).databases({ prefix: `${db.name}-` })).length);
     },

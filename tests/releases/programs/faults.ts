@@ -1,16 +1,12 @@
 /** The client behind a proxy that fails a few requests. */
 import type { Database } from "../../../net/client/database.ts";
-import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Fault } from "../faulty_proxy.ts";
 import type { Program } from "../program.ts";
 
-type Pin = Pick<Program, "release">;
-
 /** Returns a program in which the first two attempts of a query and a write meet each fault. */
-function calls(name: string, faults: readonly Fault[], pin: Pin = {}): Program {
+function calls(name: string, faults: readonly Fault[]): Program {
   return {
     name,
-    ...pin,
     async run({ db: direct, note, rows, proxied }) {
       await direct.execute("CREATE TABLE t (x)");
       const { proxy, db } = await proxied();
@@ -40,10 +36,9 @@ const SUBSCRIPTIONS: Readonly<Record<string, (db: Database, after: number) => As
 };
 
 /** Returns a program in which each subscription loses its connection, and meets the faults when it reconnects. */
-function subscriptions(name: string, faults: readonly Fault[], pin: Pin = {}): Program {
+function subscriptions(name: string, faults: readonly Fault[]): Program {
   return {
     name,
-    ...pin,
     async run({ db: direct, note, proxied }) {
       await direct.execute("CREATE TABLE t (x INTEGER PRIMARY KEY)");
       // Until the feed's first read, any query can discard the history after a position.
@@ -73,7 +68,7 @@ function subscriptions(name: string, faults: readonly Fault[], pin: Pin = {}): P
 export const FAULT_PROGRAMS: readonly Program[] = [
   calls("calls meet broken connections", ["reset", "lost", "truncated"]),
   calls("calls meet a proxy's error pages", [404, 429, 500, 502, 503, 504]),
-  calls("calls meet temporary redirects", [302, 303, 307], { release: RELEASE_0_6 }),
+  calls("calls meet temporary redirects", [302, 303, 307]),
   subscriptions("subscriptions meet an unavailable node", ["reset", 503]),
-  subscriptions("subscriptions meet temporary redirects", [302, 307], { release: RELEASE_0_6 }),
+  subscriptions("subscriptions meet temporary redirects", [302, 307]),
 ];

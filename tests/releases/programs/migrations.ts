@@ -1,5 +1,4 @@
 /** Migrations. Every new tenant replays them and an applied file cannot be edited, so they must keep working. */
-import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program } from "../program.ts";
 
 /** Returns a program that applies the files with `walraft migrate` and with `local()`, and records a query's rows. */
@@ -7,11 +6,9 @@ function migration(
   name: string,
   files: readonly string[],
   query: string,
-  pin: Pick<Program, "release"> = {},
 ): Program {
   return {
     name,
-    ...pin,
     async run({ db, modules, note, rows, exitCode, file }) {
       for (const [at, text] of files.entries()) file(`migrations/${at + 1}.sql`, text);
       await note("exit code", exitCode("migrate", file("migrations"), "--database", db.name));
@@ -40,7 +37,6 @@ export const MIGRATION_PROGRAMS: readonly Program[] = [
     UPDATE audit SET changed = total_changes() - changed - 1;`,
     ],
     "SELECT * FROM audit",
-    { release: RELEASE_0_6 },
   ),
   migration(
     "a migration drops a column before it replaces a view",
@@ -51,7 +47,6 @@ export const MIGRATION_PROGRAMS: readonly Program[] = [
     CREATE VIEW "contact" AS SELECT "name" FROM "person";`,
     ],
     "SELECT name FROM pragma_table_info('contact')",
-    { release: RELEASE_0_6 },
   ),
   migration("a migration rebuilds a table with foreign keys off", [
     PEOPLE + POSTS,

@@ -1,5 +1,4 @@
 /** Programs for the MySQL port that need more than the generated statements have. */
-import { RELEASE_0_8 } from "../../cluster/older_program.ts";
 import type { Program } from "../program.ts";
 
 const AUTHOR = "CREATE TABLE author (id INT PRIMARY KEY)";
@@ -15,7 +14,6 @@ const keysOf = (table: string): string =>
 export const MYSQL_PROGRAMS: readonly Program[] = [
   {
     name: "a MySQL migration names constraints after it renames their table",
-    release: RELEASE_0_8,
     async run({ mysql, note }) {
       const run = await mysql();
       await note("tables", run(AUTHOR, ...renamed("post", "article"), ...renamed("memo", "note")));
@@ -32,7 +30,6 @@ export const MYSQL_PROGRAMS: readonly Program[] = [
   },
   {
     name: "a MySQL snapshot reads a table while another table has a read lock",
-    release: RELEASE_0_8,
     async run({ mysql, note }) {
       const [holder, writer, dump] = [await mysql(), await mysql(), await mysql()];
       await note("lock", holder(AUTHOR, "CREATE TABLE visit (id INT)", "LOCK TABLES author READ"));

@@ -1,12 +1,10 @@
 /** Applications that limit their HTTP connections. */
 import { Kysely } from "kysely";
-import { RELEASE_0_8 } from "../../cluster/older_program.ts";
 import { limitedFetch } from "../../support/limited_fetch.ts";
 import type { Program } from "../program.ts";
 
 export const POOL_PROGRAMS: readonly Program[] = [{
   name: "Kysely runs queries inside a large stream, with one connection",
-  release: RELEASE_0_8,
   async run({ db, url, modules, note }) {
     await db.execute(
       `CREATE TABLE page AS WITH RECURSIVE n (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n LIMIT 2000)

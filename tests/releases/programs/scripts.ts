@@ -1,5 +1,4 @@
 /** Scripts that the generator does not produce. Each runs through `load`, the shell and one batch. */
-import { RELEASE_0_6 } from "../../cluster/older_program.ts";
 import type { Program } from "../program.ts";
 
 const COLUMNS = "(id INTEGER PRIMARY KEY, name TEXT)";
@@ -14,11 +13,10 @@ const CONTENTS = `SELECT 'author', id, name FROM author UNION ALL SELECT 'book',
   UNION ALL SELECT 'log', count(*), max(line) FROM log`;
 
 /** Returns a program that runs the statements on the library's tables, and records the outcome and the rows. */
-function script(name: string, statements: readonly string[], pin: Pick<Program, "release"> = {}): Program {
+function script(name: string, statements: readonly string[]): Program {
   const text = statements.map((sql) => `${sql};\n`).join("");
   return {
     name,
-    ...pin,
     async run({ db, modules, url, note, rows, exitCode, command, file }) {
       const client = new modules.Client(url);
       const ways: Record<string, (database: string) => Promise<unknown>> = {
@@ -71,7 +69,6 @@ export const SCRIPT_PROGRAMS: readonly Program[] = [
   ]),
   {
     name: "a long script ends with total_changes()",
-    release: RELEASE_0_6,
     async run({ db, note, rows, exitCode, file }) {
       await db.execute("CREATE TABLE t (x)");
       const inserts = Array.from({ length: 30 }, (_, n) => `INSERT INTO t VALUES (${n});\n`).join("");

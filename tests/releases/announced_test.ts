@@ -1,17 +1,14 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { RELEASE_0_6, RELEASE_0_7, RELEASES } from "../cluster/older_program.ts";
 import type { Run } from "../scripts/compare.ts";
 import { Reference } from "../scripts/reference.ts";
 import { judgeRuns } from "./compare_scripts.ts";
 import { CORPUS } from "./corpus.ts";
-import { CORRECTED, type Correction } from "./corrected.ts";
-import { Corrections } from "./corrections.ts";
+import { CORRECTED, type Correction, Corrections, REMOVED } from "./announced.ts";
 import { differencesOf } from "./program.ts";
 
 const DELETE = "DELETE FROM t;";
 const LISTED: Correction = {
-  release: RELEASE_0_6,
-  wrong: "",
+  changelog: "",
   reference: "SQLite",
   scripts: /DELETE/,
   entries: ["shell"],
@@ -24,25 +21,33 @@ function runOf(sql: string): Run {
   return { result: { error: undefined }, state: reference.finish() };
 }
 
-Deno.test("every correction names a release, a reference and an existing program", () => {
+Deno.test("the changelog announces every listed change", () => {
+  const text = Deno.readTextFileSync(new URL("../../CHANGELOG.md", import.meta.url));
+  const newest = text.split(/^## /m)[1]!.replace(/\s+/g, " ");
+  deepEqual(
+    [...REMOVED, ...CORRECTED].filter(({ changelog }) => !changelog || !newest.includes(changelog)),
+    [],
+  );
+});
+
+Deno.test("every correction names a reference and an existing program", () => {
   const names = CORPUS.map(({ name }) => name);
   equal(new Set(names).size, names.length, "Two programs have the same name");
   for (const each of CORRECTED) {
-    ok(RELEASES.includes(each.release) && each.wrong !== "" && each.reference !== "", Deno.inspect(each));
+    ok(each.reference !== "", Deno.inspect(each));
     if ("program" in each) ok(names.includes(each.program), each.program);
   }
 });
 
-Deno.test("a correction applies to its entry points, and not to later releases", () => {
-  ok(new Corrections(RELEASE_0_6, [LISTED]).namesScript("shell", DELETE));
-  ok(!new Corrections(RELEASE_0_6, [LISTED]).namesScript("batch", DELETE));
-  ok(!new Corrections(RELEASE_0_7, [LISTED]).namesScript("shell", DELETE));
+Deno.test("a correction applies only to its entry points", () => {
+  ok(new Corrections([LISTED]).namesScript("shell", DELETE));
+  ok(!new Corrections([LISTED]).namesScript("batch", DELETE));
 });
 
 Deno.test("judgeRuns() accepts a difference only if it is listed and SQLite confirms it", () => {
   const [right, wrong, other] = [runOf(DELETE), runOf("SELECT 1"), runOf("DELETE FROM p")];
   const kindOf = (list: Correction[], before: Run, now: Run): string => {
-    const verdict = judgeRuns(new Corrections(RELEASE_0_6, list), "shell", [DELETE], before, now);
+    const verdict = judgeRuns(new Corrections(list), "shell", [DELETE], before, now);
     return typeof verdict === "string" ? verdict : verdict.kind;
   };
   equal(kindOf([], wrong, wrong), "equal");

@@ -1,7 +1,6 @@
 /** The result formats and SQL functions that the protocols add to every executor. */
 import { API_FORMATS, type ResultFormats } from "../../core/sql/results/result_formats.ts";
 import { DqliteResultWriter } from "../protocols/dqlite/result_writer.ts";
-import { CallResultWriter } from "../protocols/dqlite/call_result_writer.ts";
 import { TableWriter } from "../protocols/line/result_writer.ts";
 import { CsvResultWriter } from "../server/http/csv_result_writer.ts";
 import { ProcedureResultWriter } from "../server/http/procedure_result_writer.ts";
@@ -17,7 +16,6 @@ const formats: ResultFormats = {
   procedure_json: () => new ProcedureResultWriter("json"),
   procedure_msgpack: () => new ProcedureResultWriter("msgpack"),
   dqlite: () => new DqliteResultWriter(),
-  dqlite_call: () => new CallResultWriter(),
   line_table: () => new TableWriter(),
   hrana: () => new HranaResultWriter("result"),
   hrana_cursor: () => new HranaResultWriter("cursor"),

@@ -2,7 +2,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { connect } from "../../net/client/mod.ts";
-import { WireDatabase } from "../../net/client/wire/wire_database.ts";
+import { WireClient } from "../dqlite/wire_client.ts";
 import { RemoteSqlite } from "../grpsqlite/remote_sqlite.ts";
 import { PacketClient } from "../mysql/packet_client.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -31,8 +31,13 @@ const CLIENTS: Readonly<Record<string, (endpoint: Endpoint, sql: string) => Prom
     strictEqual(JSON.parse(text).results[0].type, "ok", text);
   },
   "dqlite": async ({ portOf }, sql) => {
-    const database = new WireDatabase(`127.0.0.1:${portOf("dqlite")}`, { database: "main", discover: false });
-    await database.execute(sql).finally(() => database.close());
+    const client = await WireClient.connect(portOf("dqlite"));
+    try {
+      await client.expect("database", { kind: "open", name: "main", flags: 0, vfs: "volatile" });
+      await client.run(sql);
+    } finally {
+      client.close();
+    }
   },
   "MySQL": async ({ portOf }, sql) => {
     const client = await PacketClient.connect(portOf("mysql"));

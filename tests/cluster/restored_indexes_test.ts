@@ -1,7 +1,7 @@
 /** Tests that positions from a lost cluster cause a reset after `restore --all`, and that large indexes work. */
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { connect, type Database } from "../../net/client/mod.ts";
-import { WireDatabase } from "../../net/client/wire/wire_database.ts";
+import { WireClient } from "../dqlite/wire_client.ts";
 import { PacketClient } from "../mysql/packet_client.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { type NodeProcess, ProcessCluster } from "./process_cluster.ts";
@@ -53,8 +53,9 @@ async function useProtocols(node: NodeProcess, wirePort: number): Promise<void> 
   await mysql.logIn("root");
   await mysql.run("USE shop", "BEGIN", INSERT, "COMMIT");
   mysql.close();
-  const wire = new WireDatabase(`127.0.0.1:${wirePort}`, { database: "shop" });
-  ok((await wire.execute(INSERT)).index > LARGE);
+  const wire = await WireClient.connect(wirePort);
+  await wire.expect("database", { kind: "open", name: "shop", flags: 0, vfs: "volatile" });
+  await wire.run(INSERT);
   wire.close();
   let baton = null;
   for (const sql of ["BEGIN", INSERT, "COMMIT"]) {

@@ -77,7 +77,6 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/client/orm/": "build/drizzle_1 build/npm_package clients/rebuilds",
   "net/client/procedures/": "cluster/procedures clients/teams clients/tutorial",
   "net/client/scripts/": "scripts/",
-  "net/client/wire/": "dqlite/wire_",
   "net/common/": "net/server/ contracts/ formats/",
   "net/common/dqlite/": "dqlite/",
   "net/common/object_stores/": "archive/",

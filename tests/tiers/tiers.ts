@@ -42,7 +42,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
     /^tests\/(archive|build|clients|cluster|embedded|grpsqlite|isolation|libsql|mount|mysql\/differential)\/.*_test\.ts$/,
     CI,
   ],
-  [/^tests\/dqlite\/(differential|go_dqlite|wire_cluster)_test\.ts$/, CI],
+  [/^tests\/dqlite\/(differential|go_dqlite)_test\.ts$/, CI],
   [/^tests\/releases\/(behavior|fleet_user)_test\.ts$/, CI],
   [/^tests\/scripts\/rebuild_outcomes_test\.ts$/, CI_TOGETHER],
   // These tests are quick, but they need Git, MinIO or other programs.

@@ -3,7 +3,6 @@ import { LIMITS } from "../../base/limits.ts";
 import { rejected } from "../sql_errors.ts";
 import { internalOf, parseStoredFacts } from "./built_in/module_facts.ts";
 import { MODULE_TABLE } from "./built_in/modules.ts";
-import { loadWithNativeBase64 } from "./older_libraries.ts";
 import { ProcedureRun, type ProcedureRunDeps, type RunningScript, whileLoading } from "./procedure_run.ts";
 import type { Script, ScriptEngine, ScriptHost, ScriptRuntime } from "./script_engine.ts";
 import { SessionTables } from "./session_tables.ts";
@@ -156,9 +155,7 @@ export class LoadedModules {
     const run = new ProcedureRun(running, this.#deps);
     this.#onLoading(true);
     try {
-      return run.guard(() =>
-        this.#as(run, () => loadWithNativeBase64(code, (text) => runtime.load(text, this.#host, codeId)))
-      );
+      return run.guard(() => this.#as(run, () => runtime.load(code, this.#host, codeId)));
     } finally {
       this.#onLoading(false);
     }

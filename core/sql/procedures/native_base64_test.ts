@@ -2,14 +2,13 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { bundleModule } from "../../../net/cli/procedures/bundle_module.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { loadWithNativeBase64 } from "./older_libraries.ts";
 import { type Script, type ScriptHost, ScriptStopped } from "./script_engine.ts";
 import { scriptsOf } from "./script_file.ts";
 
 const MODULES = fileURLToPath(new URL("../../../tests/formats/modules/", import.meta.url));
-const STORED = [1, 2].map((contract) => Deno.readTextFileSync(`${MODULES}contract_${contract}.txt`));
+const STORED = Deno.readTextFileSync(`${MODULES}contract_1.txt`);
 const CURRENT = (await bundleModule(`${MODULES}everything.ts`)).code;
-const AS_ON_OLDER_NODES = "delete walraftToBase64; delete walraftFromBase64; delete walraftIsBase64;";
+const WITHOUT_NATIVE = "delete walraftToBase64; delete walraftFromBase64; delete walraftIsBase64;";
 const EVALUATE = `function walraft(_, code) { return "=" + eval(code); }`;
 const engine = scriptsOf();
 
@@ -21,22 +20,28 @@ async function load(code: string, shouldStop: ScriptHost["shouldStop"] = () => f
     return JSON.stringify({ rows: [{ result }] });
   };
   const runtime = await engine.open();
-  return loadWithNativeBase64(code, (text) => runtime.load(text, { ask, print: () => {}, shouldStop }));
+  return runtime.load(code, { ask, print: () => {}, shouldStop });
 }
 
 function roundTrip(script: Script, base64: string): unknown {
   return JSON.parse(script.run("remember", JSON.stringify({ value: { base64 } })).slice(1))[0];
 }
 
-Deno.test("bytes pass through current and stored modules without a loop in JavaScript", async () => {
+Deno.test("bytes pass through a module without a loop in JavaScript", async () => {
   const base64 = new SeededRandom(1).bytes(50_000).toBase64();
   // QuickJS checks the time limit every 10,000 steps, and each conversion checks it once.
   let checks = 0;
-  for (const code of [CURRENT, STORED[0]!]) {
-    const script = await load(code, () => ++checks < 0);
-    checks = 0;
+  const script = await load(CURRENT, () => ++checks < 0);
+  checks = 0;
+  assert.deepEqual(roundTrip(script, base64), { base64 });
+  assert.ok(checks < 25, `${checks} checks`);
+});
+
+Deno.test("a stored module that has its own conversion loops returns the same bytes", async () => {
+  const script = await load(STORED);
+  for (const length of [0, 1, 2, 3, 50_000]) {
+    const base64 = new SeededRandom(1).bytes(length).toBase64();
     assert.deepEqual(roundTrip(script, base64), { base64 });
-    assert.ok(checks < 25, `${checks} checks`);
   }
 });
 
@@ -56,7 +61,7 @@ Deno.test("native and JavaScript conversion agree on valid and invalid text", as
     "AA-_",
     "AAAä",
   ];
-  for (const prefix of ["", AS_ON_OLDER_NODES]) {
+  for (const prefix of ["", WITHOUT_NATIVE]) {
     const script = await load(prefix + CURRENT);
     for (const base64 of valid) assert.deepEqual(roundTrip(script, base64), { base64 });
     assert.deepEqual(roundTrip(script, "AB=="), { base64: "AA==" });
@@ -71,24 +76,4 @@ Deno.test("a view encodes only its own bytes, and a conversion checks the time l
   assert.equal(script.run("", code), "=AgM=");
   isLate = true;
   assert.throws(() => script.run("", code), ScriptStopped);
-});
-
-Deno.test("all conversions of older libraries are replaced, and the code keeps its length", async () => {
-  const script = await load(EVALUATE);
-  for (const [i, code] of STORED.entries()) {
-    loadWithNativeBase64(code, (text) => {
-      assert.deepEqual([text.length, text.match(/walraft\w+Base64/g)?.length], [code.length, 2 + i]);
-      return script;
-    });
-  }
-});
-
-Deno.test("library code inside a string is not replaced", async () => {
-  const [alphabet, loop] = [/\w+="ABCD.*?"/, /\{let \w+="";for.*?return \w+\}/].map((part) =>
-    part.exec(STORED[0]!)![0]
-  );
-  for (const quote of "'`") {
-    const script = await load(`var ${alphabet}, text = ${quote}${loop}${quote}; ${EVALUATE}`);
-    assert.equal(script.run("", "text"), `=${loop}`);
-  }
 });

@@ -1,5 +1,4 @@
 /** Request types of the dqlite protocol. See `request_codec.ts` for the encoding. */
-import type { CallRequest } from "./call.ts";
 import type { ParameterForm, Tuple } from "./tuple/tuple.ts";
 
 /**
@@ -30,10 +29,6 @@ export const RequestType = {
   transfer: 17,
   describe: 18,
   weight: 19,
-  // walraft extensions. They have high numbers to avoid conflicts with future dqlite types.
-  hello: 240,
-  read: 241,
-  write: 242,
 } as const;
 export type RequestKind = keyof typeof RequestType;
 
@@ -176,5 +171,4 @@ export type Request =
   | ClusterRequest
   | TransferRequest
   | DescribeRequest
-  | WeightRequest
-  | CallRequest;
+  | WeightRequest;

@@ -2,7 +2,6 @@ import { assertNever } from "../../../core/base/assert.ts";
 import { readParameters, writeParameters } from "./tuple/tuple.ts";
 import { TupleReader } from "./tuple/tuple_reader.ts";
 import type { TupleWriter } from "./tuple/tuple_writer.ts";
-import { readRead, readWrite, writeRead, writeWrite } from "./call_codec.ts";
 import { FailureError } from "./failure.ts";
 import { FAILURE } from "./failure_codes.ts";
 import { beginFrame, endFrame, type Frame } from "./frame.ts";
@@ -67,9 +66,6 @@ const DECODERS: Record<RequestKind, Decode> = {
     return { kind: "describe" };
   },
   weight: (reader) => ({ kind: "weight", weight: reader.u64("the weight") }),
-  hello: (reader) => ({ kind: "hello", version: reader.u64("the version") }),
-  read: readRead,
-  write: readWrite,
 };
 
 const KINDS: ReadonlyMap<number, RequestKind> = new Map(
@@ -82,7 +78,6 @@ const KINDS: ReadonlyMap<number, RequestKind> = new Map(
  * encoding.
  * @throws FailureError for an unknown type, schema or format
  * @throws TupleError if the body does not match the layout for its type
- * @throws NodeError `body_too_large` for an oversized call
  */
 export function decodeRequest(frame: Frame): Request {
   const kind = KINDS.get(frame.type);
@@ -156,12 +151,6 @@ function writeBody(writer: TupleWriter, request: Request): void {
       return writer.u64(request.format);
     case "weight":
       return writer.u64(request.weight);
-    case "hello":
-      return writer.u64(request.version);
-    case "read":
-      return writeRead(writer, request);
-    case "write":
-      return writeWrite(writer, request);
     default:
       assertNever(request, "request");
   }

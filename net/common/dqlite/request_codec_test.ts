@@ -1,9 +1,8 @@
-import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
+import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import fc from "fast-check";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
-import { CALL_BYTES_MAX, CallLevel } from "./call.ts";
 import { FailureError } from "./failure.ts";
 import { FrameReader } from "./frame_reader.ts";
 import { tupleOf } from "./parameters.ts";
@@ -28,13 +27,6 @@ const parameters = fc.array(
   ),
   { maxLength: 20 },
 ).map((values) => tupleOf(values));
-const word = fc.nat({ max: 0xffff_ffff });
-const statement = fc.oneof(
-  fc.record({ sql: text, parameters }),
-  fc.record({ sql: text, parameters }).chain((each) =>
-    fc.tuple(...each.parameters.values.map(() => text)).map((names) => ({ ...each, names }))
-  ),
-);
 const kind = <K extends RequestKind>(name: K) => fc.constant(name);
 
 const REQUESTS: { readonly [K in RequestKind]: fc.Arbitrary<Extract<Request, { kind: K }>> } = {
@@ -58,25 +50,6 @@ const REQUESTS: { readonly [K in RequestKind]: fc.Arbitrary<Extract<Request, { k
   transfer: fc.record({ kind: kind("transfer"), nodeId }),
   describe: fc.record({ kind: kind("describe") }),
   weight: fc.record({ kind: kind("weight"), weight: id }),
-  hello: fc.record({ kind: kind("hello"), version: id }),
-  read: fc.record({
-    kind: kind("read"),
-    level: fc.constantFrom(...Object.keys(CallLevel) as (keyof typeof CallLevel)[]),
-    timeoutMs: word,
-    at: fc.maxSafeNat(),
-    database: text,
-    statement,
-  }),
-  write: fc.record({
-    kind: kind("write"),
-    isBatch: fc.boolean(),
-    timeoutMs: word,
-    database: text,
-    idempotencyKey: text,
-    statements: fc.array(statement, { maxLength: 5 }).chain((list) =>
-      fc.boolean().map((isSame) => list.map((each) => isSame ? { ...each, sql: list[0]?.sql ?? "" } : each))
-    ),
-  }),
 };
 
 function bytesOf(request: Request): Uint8Array {
@@ -112,8 +85,8 @@ Deno.test("every request round-trips through writeRequest() and decodeRequest()"
   );
 });
 
-Deno.test("decodeRequest() decodes all 20 dqlite request types and the 3 walraft extensions", () => {
-  equal(Object.keys(RequestType).length, 23);
+Deno.test("decodeRequest() decodes all 20 dqlite request types", () => {
+  equal(Object.keys(RequestType).length, 20);
   for (const [name, arbitrary] of Object.entries(REQUESTS)) {
     const [request] = fc.sample(arbitrary as fc.Arbitrary<Request>, { numRuns: 1, seed: 5 });
     ok(request !== undefined);
@@ -144,66 +117,6 @@ Deno.test("decodeRequest() rejects unknown types, schemas, formats and roles wit
   throws(() => decodeRequest(frame(16, "0200000000000000")), failsWith(1005, "unrecognized cluster format"));
   throws(() => decodeRequest(frame(18, "0100000000000000")), failsWith(15, "bad format version"));
   throws(() => decodeRequest(frame(13, `${WORD} 0300000000000000`)), failsWith(1005, "unrecognized role"));
-});
-
-Deno.test("decodeRequest() rejects calls with invalid fields", () => {
-  const request = REQUESTS.read;
-  const [read] = fc.sample(request, { numRuns: 1, seed: 3 });
-  ok(read !== undefined);
-  const bytes = bytesOf({
-    ...read,
-    level: "stale",
-    database: "main",
-    statement: { sql: "x", parameters: tupleOf([1]) },
-  });
-  const body = bytes.slice(8);
-  const spoiled = (offset: number, value: number) => {
-    const copy = body.slice();
-    copy[offset] = value;
-    return copy;
-  };
-  const assertRejected = (given: Uint8Array, reason: RegExp) =>
-    throws(() => decodeRequest({ type: RequestType.read, schema: 0, body: given }), (error) => {
-      ok(error instanceof TupleError, String(error));
-      match(error.message, reason);
-      return true;
-    });
-  equal(decodeRequest({ type: RequestType.read, schema: 0, body }).kind, "read");
-  assertRejected(spoiled(0, 6), /no such level/);
-  assertRejected(spoiled(15, 1), /beyond 2\^53/);
-  // The database name is at offset 16, the count and flags at 24, the SQL at 32, the parameter header at 40
-  // and the value at 48.
-  assertRejected(spoiled(26, 1), /more than the bytes left/);
-  assertRejected(spoiled(28, 4), /4 has no meaning/);
-  assertRejected(spoiled(28, 2), /there is none before it/);
-  assertRejected(spoiled(40, 9), /for rows only/);
-  assertRejected(spoiled(40, 0).fill(0xff, 40, 48), /end marker/);
-  assertRejected(new Uint8Array([...body, ...new Uint8Array(8)]), /8 bytes are left/);
-  throws(() => decodeRequest({ type: RequestType.read, schema: 1, body }), FailureError);
-});
-
-Deno.test("repeated SQL in a batch is sent once, but each use counts toward the size limit", () => {
-  const batchOf = (sql: string, count: number): Request => ({
-    kind: "write",
-    isBatch: true,
-    timeoutMs: 1,
-    database: "main",
-    idempotencyKey: "",
-    statements: Array.from({ length: count }, (_, index) => ({ sql, parameters: tupleOf([index]) })),
-  });
-  const sql = "INSERT INTO a_table_with_a_long_name VALUES (?)";
-  equal(bytesOf(batchOf(sql, 11)).byteLength - bytesOf(batchOf(sql, 1)).byteLength, 10 * 3 * 8);
-  equal(plain(decodeRequest(frameOf(bytesOf(batchOf(sql, 3))))), plain(batchOf(sql, 3)));
-  const long = "x".repeat(64 * 1024);
-  equal(decodeRequest(frameOf(bytesOf(batchOf(long, 255)))).kind, "write");
-  throws(() => decodeRequest(frameOf(bytesOf(batchOf(long, 257)))), /send smaller batches/);
-});
-
-Deno.test("decodeRequest() rejects a call that is too large to forward", () => {
-  for (const type of [RequestType.read, RequestType.write]) {
-    const body = new Uint8Array(CALL_BYTES_MAX + 8);
-    throws(() => decodeRequest({ type, schema: 0, body }), /send smaller batches/);
-  }
 });
 
 Deno.test("decodeRequest() treats Assign without a role as a promotion to voter", () => {

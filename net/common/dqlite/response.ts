@@ -1,6 +1,5 @@
 /** Response types of the dqlite protocol. See `response_codec.ts` for the encoding. */
 import type { Tuple } from "./tuple/tuple.ts";
-import type { CallResponse } from "./call.ts";
 import type { Failure } from "./failure.ts";
 import type { Role, Unsigned } from "./request.ts";
 
@@ -21,11 +20,6 @@ export const ResponseType = {
   empty: 8,
   files: 9,
   metadata: 10,
-  // walraft extensions.
-  greeting: 240,
-  head: 241,
-  outcome: 242,
-  error: 243,
 } as const;
 
 export interface FailureResponse extends Failure {
@@ -123,6 +117,5 @@ export type Response =
   | RowsResponse
   | EmptyResponse
   | FilesResponse
-  | MetadataResponse
-  | CallResponse;
+  | MetadataResponse;
 export type ResponseKind = Response["kind"];

@@ -2,7 +2,6 @@ import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
-import { CallRequests } from "./call_requests.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
 import { FailureError } from "../../common/dqlite/failure.ts";
 import { FAILURE } from "../../common/dqlite/failure_codes.ts";
@@ -30,7 +29,6 @@ export class Dispatcher {
   readonly #version: ProtocolVersion;
   readonly #sql: SqlRequests;
   readonly #cluster: ClusterRequests;
-  readonly #calls: CallRequests;
 
   constructor(
     { node, principal, createDatabases, memory, compatibility }: DispatcherDeps,
@@ -40,7 +38,6 @@ export class Dispatcher {
     const timeout = new TimeoutSetting(principal);
     this.#sql = new SqlRequests(node, principal, createDatabases, memory, { compatibility, timeout });
     this.#cluster = new ClusterRequests(node);
-    this.#calls = new CallRequests(node, memory);
   }
 
   /**
@@ -89,12 +86,6 @@ export class Dispatcher {
         return this.#cluster.describe();
       case "weight":
         return this.#cluster.weight(request);
-      case "hello":
-        return this.#calls.hello(request);
-      case "read":
-        return this.#calls.read(request, signal);
-      case "write":
-        return this.#calls.write(request);
     }
   }
 

@@ -46,8 +46,8 @@ async function useClient(client: Client): Promise<void> {
   deepStrictEqual([rows.length, columnTypes], [2, ["VARCHAR(50)", "", ""]]);
   await rejects(client.execute("INSERT INTO book VALUES (7, 'nobody')"), codeOf("SQLITE_CONSTRAINT"));
   const taken = client.execute("INSERT INTO author (name) SELECT name FROM author");
-  await rejects(taken, codeOf("SQLITE_CONSTRAINT_UNIQUE"));
-  await rejects(client.execute("SELEC"), codeOf("SQLITE_ERROR"));
+  await rejects(taken, codeOf("SQLITE_CONSTRAINT"));
+  await rejects(client.execute("SELEC"), codeOf("SQL_PARSE_ERROR"));
 
   const given = await client.transaction("write");
   await given.execute("DELETE FROM book");
@@ -79,7 +79,7 @@ async function assertNonBlocking(client: Client): Promise<void> {
     await tx.execute(isRejected ? "SELECT author FROM book" : count);
     await client.execute(`UPDATE ${changed}`);
     const write = tx.execute("DELETE FROM book WHERE title = 'none'");
-    if (isRejected) await rejects(write, codeOf("SQLITE_BUSY_SNAPSHOT"));
+    if (isRejected) await rejects(write, codeOf("SQLITE_BUSY"));
     else await write.then(() => tx.commit());
     tx.close();
   }

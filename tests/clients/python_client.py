@@ -30,7 +30,7 @@ async def use(url: str) -> None:
         try:
             await client.execute("SELEC")
         except libsql_client.LibsqlError as error:
-            assert error.code == "SQLITE_ERROR", error.code
+            assert error.code == "SQL_PARSE_ERROR", error.code
         else:
             raise AssertionError("an error was expected")
 

@@ -57,6 +57,7 @@ async function useProtocols(node: NodeProcess, wirePort: number): Promise<void> 
   await wire.expect("database", { kind: "open", name: "shop", flags: 0, vfs: "volatile" });
   await wire.run(INSERT);
   wire.close();
+  ok((await shopOn(node).query("SELECT 1")).index > LARGE);
   let baton = null;
   for (const sql of ["BEGIN", INSERT, "COMMIT"]) {
     const requests = [{ type: "execute", stmt: { sql } }];

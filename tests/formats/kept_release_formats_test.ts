@@ -28,16 +28,3 @@ Deno.test("a stored release stays readable, and another node's result does not r
   const [kept] = compatibilityOf(SELECT_COMPATIBILITY.flatMap((sql) => file.prepare(sql).all()));
   deepStrictEqual([kept?.release, kept?.mysqlUnmarkedTables], ["0.3", "unchecked"]);
 });
-
-Deno.test("the style of libSQL's errors has its own table, whose rows an older release never deletes", () => {
-  using file = new DatabaseSync(":memory:");
-  file.exec(
-    `CREATE TABLE compatibility_3 (database TEXT PRIMARY KEY, libsql_errors TEXT) STRICT, WITHOUT ROWID;
-    INSERT INTO compatibility_3 VALUES ('*', 'libsql'), ('shop', 'walraft')`,
-  );
-  for (const { sql, parameters } of compatibilityWrites("shop", { libsqlErrors: null })) {
-    file.prepare(sql).run(...parameters);
-  }
-  const rows = compatibilityOf(SELECT_COMPATIBILITY.flatMap((sql) => file.prepare(sql).all()));
-  deepStrictEqual(rows.map(({ database, libsqlErrors }) => [database, libsqlErrors]), [["*", "libsql"]]);
-});

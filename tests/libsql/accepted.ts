@@ -1,4 +1,4 @@
-/** Every known difference from the libSQL server, with `walraft compat --libsql-errors libsql`. */
+/** Every known difference from the libSQL server. */
 
 export interface Accepted {
   readonly reason: string;
@@ -11,13 +11,6 @@ export interface Accepted {
 }
 
 const WORDING = /\.(?:code|message): expected "/;
-
-/** This applies only without the setting. */
-export const OWN_ERRORS: Accepted = {
-  reason: "Programs for earlier releases can depend on walraft's codes and messages.",
-  line: WORDING,
-  manual: "--libsql-errors libsql",
-};
 
 export const ACCEPTED: readonly Accepted[] = [
   {

@@ -1,7 +1,7 @@
 /** Compares a follower with the recorded responses of the libSQL server 0.24.33. */
-import { deepStrictEqual, equal, ok } from "node:assert/strict";
+import { deepStrictEqual } from "node:assert/strict";
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
-import { ACCEPTED, type Accepted, OWN_ERRORS } from "./accepted.ts";
+import { ACCEPTED, type Accepted } from "./accepted.ts";
 import { type Json, responsesOf, TRANSPORTS } from "./transports.ts";
 
 const read = (path: string): string => Deno.readTextFileSync(new URL(path, import.meta.url));
@@ -60,16 +60,6 @@ Deno.test("a follower responds like the libSQL server, except for the accepted d
   await using cluster = await ProcessCluster.start(2, ["--exit-with-parent"]);
   const follower = (await cluster.followers())[0]!;
   const used: Accepted[] = [];
-  for (const transport of ["v3", "v1"]) {
-    await test.step(`${transport} with the default errors`, async () => {
-      ok((await compare(follower, "own", transport, [OWN_ERRORS, ...ACCEPTED])).includes(OWN_ERRORS));
-    });
-  }
-  const { status } = await follower.request("POST", "/v1/compatibility", {
-    database: "*",
-    libsql_errors: "libsql",
-  });
-  equal(status, 200);
   for (const transport of TRANSPORTS) {
     await test.step(
       transport,
@@ -85,5 +75,5 @@ Deno.test("a follower responds like the libSQL server, except for the accepted d
 
 Deno.test("the manual lists each difference that an application can notice", () => {
   const page = read("../../docs/libsql.md").replace(/\s+/g, " ");
-  deepStrictEqual([OWN_ERRORS, ...ACCEPTED].filter(({ manual = "" }) => !page.includes(manual)), []);
+  deepStrictEqual(ACCEPTED.filter(({ manual = "" }) => !page.includes(manual)), []);
 });

@@ -1,6 +1,6 @@
 /**
  * Defines the compatibility tables, which are stored in the settings database. Their settings make a database
- * behave as it did in an earlier release, or on another server.
+ * behave as it did in an earlier release.
  */
 
 /** The releases whose behavior a cluster can keep, oldest first. */
@@ -16,8 +16,6 @@ export function isAtLeast(kept: KeptRelease, release: Release): boolean {
 
 export const MYSQL_UNMARKED_TABLES = ["checked", "unchecked"] as const;
 export const MYSQL_DIALECTS = ["mysql", "sqlite"] as const;
-export const LIBSQL_UNIQUE_CODES = ["SQLITE_CONSTRAINT_UNIQUE", "SQLITE_CONSTRAINT"] as const;
-export const LIBSQL_ERRORS = ["walraft", "libsql"] as const;
 
 /**
  * A database's compatibility settings. If a setting is null, the default for all databases applies. If that
@@ -28,14 +26,10 @@ export interface Compatibility {
   readonly mysqlDialect: typeof MYSQL_DIALECTS[number] | null;
   /** The initial `sql_mode` of MySQL clients. */
   readonly mysqlSqlMode: string | null;
-  /** The error code that libSQL clients receive for a duplicate key. */
-  readonly libsqlUniqueCode: typeof LIBSQL_UNIQUE_CODES[number] | null;
   /** The release whose behavior applies where releases differ. It is omitted if it is not set. */
   readonly release?: KeptRelease | null;
   /** Whether MySQL's strict mode rejects invalid values in unmarked tables. It is omitted if it is not set. */
   readonly mysqlUnmarkedTables?: typeof MYSQL_UNMARKED_TABLES[number] | null;
-  /** Whose error codes and SQL messages libSQL clients receive. It is omitted if it is not set. */
-  readonly libsqlErrors?: typeof LIBSQL_ERRORS[number] | null;
 }
 
 /** Changes to the settings. Omitted settings are unchanged. */
@@ -56,7 +50,7 @@ const AS_IN_0_3 = {
 /** The settings in which each release differs from the built-in defaults. */
 export const RELEASE_SETTINGS: Readonly<Partial<Record<KeptRelease, Partial<Compatibility>>>> = {
   "unknown": AS_IN_0_3,
-  "0.2": { mysqlDialect: "sqlite", libsqlUniqueCode: "SQLITE_CONSTRAINT" },
+  "0.2": { mysqlDialect: "sqlite" },
   "0.3": AS_IN_0_3,
 };
 
@@ -84,10 +78,8 @@ const TABLES = {
   compatibility: {
     mysqlDialect: "mysql_dialect",
     mysqlSqlMode: "mysql_sql_mode",
-    libsqlUniqueCode: "libsql_unique_code",
   },
   compatibility_2: { release: "release", mysqlUnmarkedTables: "mysql_unmarked_tables" },
-  compatibility_3: { libsqlErrors: "libsql_errors" },
 } as const;
 export const COMPATIBILITY_TABLES = Object.keys(TABLES) as readonly (keyof typeof TABLES)[];
 const COLUMNS = Object.values(TABLES).flatMap(Object.entries) as [keyof Compatibility, string][];
@@ -105,7 +97,7 @@ export function compatibilityOf(rows: readonly Fields[]): DatabaseCompatibility[
   const merged = new Map<string, DatabaseCompatibility>();
   for (const row of rows) {
     const database = String(row.database);
-    const unset = { database, mysqlDialect: null, mysqlSqlMode: null, libsqlUniqueCode: null };
+    const unset = { database, mysqlDialect: null, mysqlSqlMode: null };
     const given = Object.entries(changeOf(row)).filter(([, value]) => typeof value === "string");
     merged.set(database, { ...merged.get(database) ?? unset, ...Object.fromEntries(given) });
   }
@@ -132,11 +124,13 @@ export function compatibilityWrites(
 ): { readonly sql: string; readonly parameters: (string | null)[] }[] {
   const fields = fieldsOf(change);
   return Object.entries(TABLES).flatMap(([table, names]) => {
-    const columns = Object.values(names);
+    const columns: string[] = Object.values(names);
     const updates = columns.filter((column) => column in fields).map((column) => ({
       sql: `UPDATE ${table} SET ${column} = ${replaces ? "?" : `coalesce(${column}, ?)`} WHERE database = ?`,
       parameters: [fields[column] as string | null, database],
     }));
+    // Remove after 0.14: a 0.13.0 node reads no row of a table that lacks this column.
+    if (table === "compatibility") columns.push("libsql_unique_code");
     const definitions = ["database TEXT PRIMARY KEY", ...columns.map((column) => `${column} TEXT`)];
     const create = `CREATE TABLE IF NOT EXISTS ${table} (\n  ${
       definitions.join(",\n  ")

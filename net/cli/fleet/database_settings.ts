@@ -59,10 +59,9 @@ const PARTS: Readonly<Record<string, Part>> = {
   quotas: { where: OWN_AND_DEFAULT, columns: "database, size_bytes, writes_per_second, executor_percent" },
   compatibility: {
     where: OWN_AND_DEFAULT,
-    columns: "database, mysql_dialect, mysql_sql_mode, libsql_unique_code",
+    columns: "database, mysql_dialect, mysql_sql_mode",
   },
   compatibility_2: { where: OWN_AND_DEFAULT, columns: "database, release, mysql_unmarked_tables" },
-  compatibility_3: { where: OWN_AND_DEFAULT, columns: "database, libsql_errors" },
   own_tables: {
     where: `database = ?1 AND name GLOB '${CODE_PREFIX}*'`,
     columns: `substr(name, ${CODE_PREFIX.length + 1})`,

@@ -109,12 +109,3 @@ Deno.test("a move that is run again leaves nothing unfinished, wherever the firs
   }
   equal(await owners(), "bbb");
 });
-
-Deno.test("a moved database keeps the style of its libSQL errors", async () => {
-  await using setup = await start();
-  const { fixture, fleet, client, move } = setup;
-  await fleet.finish(client.setCompatibility("*", { libsqlErrors: "libsql" }));
-  await move({ patterns: ["t1"], to: "b" });
-  const settings = await fleet.finish(fixture.client("b").compatibility());
-  equal(settings.find(({ database }) => database === "t1")?.libsqlErrors, "libsql");
-});

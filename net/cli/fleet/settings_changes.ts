@@ -117,8 +117,6 @@ const COMPATIBILITY_FLAGS: Readonly<Record<keyof Compatibility, string>> = {
   mysqlDialect: "--mysql-dialect",
   mysqlSqlMode: "--mysql-sql-mode",
   mysqlUnmarkedTables: "--mysql-unmarked-tables",
-  libsqlUniqueCode: "--libsql-unique-code",
-  libsqlErrors: "--libsql-errors",
 };
 
 /** The database always gets its own release if the defaults differ, because that decides how timestamps read. */

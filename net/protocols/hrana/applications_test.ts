@@ -49,11 +49,6 @@ async function start() {
         return response.result.rows[0]?.[0].value ?? response.result.last_insert_rowid;
       });
     },
-    async set(settings: object): Promise<void> {
-      equal((await post("/v1/compatibility", { database: "app", ...settings })).status, 200);
-      // The follower applies a setting once it has received it.
-      await post("/v1/databases/_walraft/query", { sql: "SELECT 1" });
-    },
     async [Symbol.asyncDispose]() {
       for (const service of services) await cluster.finish(service.close());
       await cluster.close();
@@ -61,54 +56,50 @@ async function start() {
   };
 }
 
-Deno.test("a query on a missing database names the table, in the selected style", async () => {
+Deno.test("a query on a missing database names the table", async () => {
   await using app = await start();
-  const check = async (expected: string): Promise<void> => {
-    const sql = "SELECT (SELECT max(id) FROM migrations)";
-    deepStrictEqual(
-      await app.run([sql, { type: "describe", sql }, { type: "sequence", sql }]),
-      Array(3).fill(expected),
-    );
-    deepStrictEqual(await app.run(["BEGIN", sql, "SELECT 1"]), [null, expected, "1"]);
-    const { status, body } = await app.post(`${BASE}v1/execute`, { stmt: { sql } });
-    deepStrictEqual([status, `${body.code}: ${body.message}`], [404, expected]);
-  };
-  await check("DATABASE_NOT_FOUND: There is no database app: no such table: migrations");
-  equal((await app.post("/v1/compatibility", { database: "*", libsql_errors: "libsql" })).status, 200);
-  await app.post("/v1/databases/_walraft/query", { sql: "SELECT 1" });
-  await check("SQLITE_UNKNOWN: SQLite error: no such table: migrations");
+  const sql = "SELECT (SELECT max(id) FROM migrations)";
+  const expected = "SQLITE_UNKNOWN: SQLite error: no such table: migrations";
+  deepStrictEqual(
+    await app.run([sql, { type: "describe", sql }, { type: "sequence", sql }]),
+    Array(3).fill(expected),
+  );
+  deepStrictEqual(await app.run(["BEGIN", sql, "SELECT 1"]), [null, expected, "1"]);
+  const { status, body } = await app.post(`${BASE}v1/execute`, { stmt: { sql } });
+  deepStrictEqual([status, `${body.code}: ${body.message}`], [404, expected]);
 });
 
-Deno.test("the code for a duplicate key overrides the style of errors, which overrides the release", async () => {
+Deno.test("an error has the libSQL server's code, and walraft's own error beside it", async () => {
   await using app = await start();
   await app.run(["CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)"]);
-  const codes = async (settings: object): Promise<string[]> => {
-    await app.set({ libsql_errors: null, libsql_unique_code: null, release: null, ...settings });
-    const sql = "INSERT INTO t VALUES (1)";
-    const results = await app.run([sql, "DELETE FROM missing"]);
-    const { body } = await app.post(`${BASE}v1/execute`, { stmt: { sql } });
-    equal(`${body.code}: ${body.message}`, results[0]);
-    return results.map((result) => `${result}`.split(":")[0]!);
-  };
-  const unique = "SQLITE_CONSTRAINT_UNIQUE";
-  deepStrictEqual(await codes({}), [unique, "SQLITE_ERROR"]);
-  deepStrictEqual(await codes({ libsql_errors: "walraft" }), [unique, "SQLITE_ERROR"]);
-  deepStrictEqual(await codes({ release: "0.2" }), ["SQLITE_CONSTRAINT", "SQLITE_ERROR"]);
-  deepStrictEqual(await codes({ libsql_errors: "libsql" }), ["SQLITE_CONSTRAINT", "SQLITE_UNKNOWN"]);
-  deepStrictEqual(await codes({ libsql_errors: "libsql", libsql_unique_code: unique }), [
-    unique,
-    "SQLITE_UNKNOWN",
-  ]);
+  for (
+    const [sql, ...expected] of [
+      ["INSERT INTO t VALUES (1)", "SQLITE_CONSTRAINT", "constraint_failed", 2067],
+      ["DELETE FROM missing", "SQLITE_UNKNOWN", "sql_error", 1],
+      ["SELEC", "SQL_PARSE_ERROR", "sql_error", 1],
+    ] as const
+  ) {
+    const pipeline = await app.post(`${BASE}v3/pipeline`, { requests: [execute(sql), { type: "close" }] });
+    const single = await app.post(`${BASE}v1/execute`, { stmt: { sql } });
+    for (const { code, error } of [pipeline.body.results[0].error, single.body]) {
+      deepStrictEqual([code, error.code, error.sqlite_code], expected);
+    }
+  }
+});
 
-  const { body: { results: [{ error }] } } = await app.post(`${BASE}v3/pipeline`, {
-    requests: [execute("SELEC")],
-  });
+Deno.test("after SQLITE_BUSY for a conflict, retrying only the statement fails again", async () => {
+  await using app = await start();
+  await app.run(["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  const send = async (baton: string | null, ...texts: string[]) =>
+    (await app.post(`${BASE}v3/pipeline`, { baton, requests: texts.map(execute) })).body;
+  const { baton } = await send(null, "BEGIN", "SELECT a FROM t");
+  await app.run(["UPDATE t SET a = 2"]);
+  const { results } = await send(baton, "DELETE FROM t", "DELETE FROM t", "ROLLBACK");
   deepStrictEqual(
-    [error.code, error.error.code],
-    ["SQL_PARSE_ERROR", "sql_error"],
-    "walraft's client reads its own error",
+    results.map(({ error }: { error?: { code: string } }) => error?.code),
+    ["SQLITE_BUSY", "SQLITE_BUSY", undefined],
   );
-  equal((await app.send({ target: "/v1/compatibility" })).body.settings[0].libsql_errors, "libsql");
+  deepStrictEqual(await app.run(["SELECT a FROM t"]), ["2"]);
 });
 
 Deno.test("after an aborted transaction, a driver can read but not write until it ends the transaction", async () => {

@@ -10,10 +10,7 @@ export interface HranaError extends ErrorBody {
   readonly code: string;
 }
 
-/**
- * Names of SQLite's primary result codes (https://sqlite.org/rescode.html) and of two extended codes that
- * applications rely on.
- */
+/** Names of SQLite's primary result codes (https://sqlite.org/rescode.html). */
 const SQLITE_NAMES: Readonly<Record<number, string>> = {
   1: "SQLITE_ERROR",
   2: "SQLITE_INTERNAL",
@@ -36,8 +33,6 @@ const SQLITE_NAMES: Readonly<Record<number, string>> = {
   23: "SQLITE_AUTH",
   25: "SQLITE_RANGE",
   26: "SQLITE_NOTADB",
-  517: "SQLITE_BUSY_SNAPSHOT",
-  2067: "SQLITE_CONSTRAINT_UNIQUE",
 };
 
 /**
@@ -76,7 +71,7 @@ export const BAD_REQUESTS = {
 function hranaErrorOf(record: ErrorRecord): HranaError {
   const { code, message, details } = record;
   const { sqlite_code: sqliteCode = 0 } = details;
-  const name = SQLITE_NAMES[sqliteCode] ?? SQLITE_NAMES[sqliteCode & 0xff];
+  const name = SQLITE_NAMES[sqliteCode & 0xff];
   const own = toErrorBody(fromErrorRecord(record));
   if (name === undefined) return { message, code: code.toUpperCase(), ...own };
   return { message: message.replace(SQL_MESSAGE_PREFIX, "SQLite error: "), code: name, ...own };

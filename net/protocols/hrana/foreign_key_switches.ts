@@ -37,7 +37,7 @@ export type LostSetting =
   /** Its stream has used it, as a dump does. `copied` lists the tables that the stream copied and did not drop. */
   | { readonly kind: "used"; readonly copied: readonly string[] };
 
-/** Follows the random part of a used switch's ID, and precedes a JSON list. Releases before 0.8 treat it as unused. */
+/** Follows the random part of a used switch's ID, and precedes a JSON list. */
 const USED = " used ";
 /** The name includes the format version. `node` received the PRAGMA, and is NULL in the state `closed`. */
 const TABLE = TRANSIENT_TABLES.foreignKeySwitches;
@@ -208,7 +208,7 @@ export class ForeignKeySwitches {
   }
 }
 
-/** Returns the `client` column. Releases before 0.7 read only the rows of the requesting driver. */
+/** Returns the `client` column. */
 function storedName({ client, driver }: SwitchOwner): string {
   return driver === "replica" ? client : `${client} ${driver}`;
 }

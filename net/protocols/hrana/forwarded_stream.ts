@@ -8,7 +8,7 @@ import type { HranaMessage, HranaService } from "./service.ts";
 import { joinJson, type Json, type Stream } from "./stream.ts";
 
 const LINE_END = 10;
-/** In every release, this text surrounds the response to a pipeline's only request. */
+/** This text surrounds the response to a pipeline's only request. */
 const RESULT_START = '"results":[{"type":"ok","response":';
 const RESULT_END = "}]}";
 

@@ -71,7 +71,7 @@ for (const [loss, lose] of Object.entries(LOSSES)) {
     const state = Uint8Array.fromBase64(readBaton(driver.baton!)!.state!, { alphabet: "base64url" });
     deepStrictEqual(JSON.parse(new TextDecoder().decode(state)), golden.state);
     await lose(fixture);
-    strictEqual(await driver.ask("DELETE FROM main.t WHERE id = 1", "DELETE FROM t"), "ok SQLITE_ERROR");
+    strictEqual(await driver.ask("DELETE FROM main.t WHERE id = 1", "DELETE FROM t"), "ok SQLITE_UNKNOWN");
     strictEqual(readBaton(driver.baton!)!.member, fixture.cluster.leaderId);
     const reads = ["SELECT last_insert_rowid()", "PRAGMA statement_timeout", "PRAGMA legacy_alter_table"];
     strictEqual(await driver.ask(...reads, { type: "execute", stmt: { sql_id: 1 } }), "2 7000 1 1");
@@ -126,9 +126,9 @@ test("a stream is never revived with unknown settings, but can be ended", async 
     for (const sql of [INSERT, "ROLLBACK", "BEGIN"]) match(await driver.ask(sql), /^rejected/);
     strictEqual(await driver.ask("ROLLBACK", { type: "close" }), "COMMIT_UNKNOWN ok");
   }
-  // An older node's baton shows that the settings are the defaults, but has no counters.
+  // A baton without state shows that the settings are the defaults, but has no counters.
   const rowid = "SELECT last_insert_rowid()";
-  strictEqual(await withState(plain, "").ask(rowid, INSERT, rowid), "SQLITE_ERROR ok 2");
+  strictEqual(await withState(plain, "").ask(rowid, INSERT, rowid), "SQLITE_UNKNOWN ok 2");
 });
 
 test("a WebSocket's ROLLBACK is in doubt only after its own COMMIT", async (_, fixture) => {

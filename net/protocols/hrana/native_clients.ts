@@ -17,7 +17,7 @@ import { joinJson, type Json } from "./stream.ts";
 export interface NativeClient {
   /** The connection's setting, if it has one. */
   readonly foreignKeys?: "on" | "off" | undefined;
-  /** Set unless the client is an embedded replica. Release 0.5 ignores this field. */
+  /** Set unless the client is an embedded replica. */
   readonly driver?: "python" | "go";
 }
 

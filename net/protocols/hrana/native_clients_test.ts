@@ -1,6 +1,5 @@
 import { doesNotMatch, match } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
-import { hasFeature } from "../../../core/base/peer_features.ts";
 import { AS_ROWS } from "../../../core/base/settings.ts";
 import { request } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -212,18 +211,6 @@ Deno.test("a DROP does not end the guard of an OFF inside its transaction", asyn
       }
     }
   }
-  await cluster.close();
-});
-
-Deno.test("with a 0.4 leader, a follower keeps the setting or rejects the write", async () => {
-  const { cluster, direct } = await start();
-  cluster.node(2).supports = (feature) => hasFeature(7, feature);
-  cluster.node(1).handleForwarded(
-    "hrana",
-    () => Promise.reject(new Error("The leader would lose the setting")),
-  );
-  doesNotMatch(await direct(2)(...REFILL, OFF, DELETE, RESULT, ON), FAILED_OR_CASCADED);
-  match(await direct(2, {}, PROXY)(...REFILL, OFF, DELETE, RESULT), /older version.*kept/);
   await cluster.close();
 });
 

@@ -65,7 +65,7 @@ Deno.test("SELECT call() has the permissions, writes and transactions of CALL, o
     const { results } = JSON.parse(new TextDecoder().decode(joinJson(json)));
     return texts.map((_, at) => {
       const { error, response } = results[at];
-      return error?.code === "SQLITE_ERROR"
+      return error?.error.code === "sql_error"
         ? error.message
         : error?.code ?? response.result.rows[0]?.[0].value ?? "";
     });

@@ -450,7 +450,7 @@ Deno.test("HranaService reserves the write lock for a retry on a new stream, and
   const large = "9007199254740993";
   const first = await begin(large);
   await cluster.execute("UPDATE t SET a = 2");
-  match(await ask(first, [{ sql: "DELETE FROM t" }, { sql: "ROLLBACK" }]), /SQLITE_BUSY_SNAPSHOT/);
+  match(await ask(first, [{ sql: "DELETE FROM t" }, { sql: "ROLLBACK" }]), /"SQLITE_BUSY"/);
   await begin("1");
   await begin(large, { id: undefined, role: "client", grants: [{ database: "main", right: "write" }] });
   equal(await lockCount(), 0);
@@ -511,45 +511,6 @@ Deno.test("HranaService applies PRAGMA foreign_keys with a comment, but not with
   match(await execute("PRAGMA foreign_keys = /* x */ OFF"), /"type":"ok"/);
   match(await execute("INSERT INTO t VALUES (1, 9)"), /"affected_row_count":1/);
   await cluster.finish(service.close());
-  await cluster.close();
-});
-
-Deno.test("HranaService describes transaction control itself if an older leader cannot", async () => {
-  const cluster = await NodeCluster.start(3);
-  await cluster.finish(cluster.write(1, "CREATE TABLE t (a)"));
-  const { clock } = cluster.network;
-  const services = [1, 2].map((id) => {
-    const node = cluster.node(id);
-    return new HranaService(node, openAccess(node, clock), true, clock, new SeededRandom(id));
-  });
-  // Release 365f2a9a rejects a description of COMMIT with this error, and keeps the stream open.
-  const message = "SQLite error: the transaction is ended by the calls for it, not by COMMIT";
-  const follower = cluster.node(2);
-  const forward = follower.forward.bind(follower);
-  follower.supports = () => false;
-  follower.forward = async (to, passed, timeoutMs) => {
-    const { requests } = JSON.parse(new TextDecoder().decode(passed.body)).request;
-    const response = JSON.parse(new TextDecoder().decode(await forward(to, passed, timeoutMs)));
-    const at = requests.findIndex(({ sql }: { sql?: string }) => sql === "COMMIT");
-    if (at >= 0) response.results[at] = { type: "error", error: { message, code: "SQLITE_AUTH" } };
-    return new TextEncoder().encode(JSON.stringify(response));
-  };
-  const client = new TestClient(cluster, services[1]!);
-  const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
-  const describe = (sql: string) => ({ type: "describe", sql });
-  await client.ask([execute("BEGIN IMMEDIATE"), execute("CREATE TABLE uncommitted (b)")]);
-
-  const described = await client.ask(
-    ["SELECT b FROM uncommitted", "COMMIT", "SELECT c FROM t"].map(describe),
-  );
-  const [query, commit, invalid] = JSON.parse(`{${described}`).results;
-  equal(query.response.result.cols[0].name, "b");
-  deepStrictEqual(commit.response?.result, { params: [], cols: [], is_explain: false, is_readonly: true });
-  match(invalid.error.message, /no such column: c/);
-  equal(client.holder, 1);
-  match(await client.ask([execute("COMMIT")]), /"type":"ok"/);
-  await cluster.finish(cluster.write(1, "INSERT INTO uncommitted VALUES (1)"));
-  for (const service of services) await cluster.finish(service.close());
   await cluster.close();
 });
 

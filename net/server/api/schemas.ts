@@ -13,8 +13,6 @@ import type { SqlParameters } from "../../../core/sql/values.ts";
 import {
   isSqlMode,
   KEPT_RELEASES,
-  LIBSQL_ERRORS,
-  LIBSQL_UNIQUE_CODES,
   MYSQL_DIALECTS,
   MYSQL_UNMARKED_TABLES,
   SQL_MODE_RULE,
@@ -366,10 +364,8 @@ export const SetCompatibilityRequestBody = z.strictObject({
   database: SetQuotaRequestBody.shape.database,
   mysql_dialect: z.enum(MYSQL_DIALECTS).nullable().optional(),
   mysql_sql_mode: z.string().refine(isSqlMode, { error: SQL_MODE_RULE }).nullable().optional(),
-  libsql_unique_code: z.enum(LIBSQL_UNIQUE_CODES).nullable().optional(),
   release: z.enum(KEPT_RELEASES).nullable().optional(),
   mysql_unmarked_tables: z.enum(MYSQL_UNMARKED_TABLES).nullable().optional(),
-  libsql_errors: z.enum(LIBSQL_ERRORS).nullable().optional(),
   timeout_ms: TimeoutMs,
 });
 

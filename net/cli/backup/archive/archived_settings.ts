@@ -27,7 +27,6 @@ const ROWS_PER_BATCH = {
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,
-  compatibility_3: 500,
 } as const;
 
 interface CopyOptions {

@@ -16,10 +16,8 @@ export async function listCompatibility(exchange: Exchange): Promise<HttpRespons
     database: row.database,
     mysql_dialect: row.mysqlDialect,
     mysql_sql_mode: row.mysqlSqlMode,
-    libsql_unique_code: row.libsqlUniqueCode,
     ...row.release && { release: row.release },
     ...row.mysqlUnmarkedTables && { mysql_unmarked_tables: row.mysqlUnmarkedTables },
-    ...row.libsqlErrors && { libsql_errors: row.libsqlErrors },
   }));
   return exchange.respond(200, { settings } satisfies ResponseBody<"CompatibilityList">);
 }

@@ -1,47 +1,19 @@
-/** Gives a statement's error the code and message that a database's compatibility settings select. */
+/** Gives a statement's error the code and message that the libSQL server sends for it. */
 import { NodeError } from "../../../core/base/errors.ts";
-import { RELEASE_SETTINGS } from "../../../core/base/tables/compatibility_table.ts";
 import { errorPlace } from "../../common/error_position.ts";
-import type { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 import { BAD_REQUESTS, type HranaError, HranaFailure, toHranaError } from "./errors.ts";
 
 type Wording = Pick<HranaError, "code" | "message">;
 
-/** @param sql the statement that failed, or undefined if it was only described */
-export type StyleError = (error: unknown, sql: string | undefined) => Promise<unknown>;
-
-const DUPLICATE_KEY = 2067;
-/** The errors for which the libSQL server has an equivalent. */
-const STYLED =
-  /^(?:sql_error|constraint_failed|transaction_conflict|parameter_mismatch|bad_request|database_not_found)$/;
-
-export function errorStyleOf(settings: CompatibilitySettings, database: string): StyleError {
-  return async (error, sql) => {
-    if (!(error instanceof NodeError) || !STYLED.test(error.code)) return error;
-    // If the settings cannot be read, the last known ones apply. The statement's own error matters more.
-    await Promise.resolve(settings.refresh(database)).catch(() => {});
-    const isLibsql = settings.get(database, "libsqlErrors") === "libsql";
-    if (error.details.sqlite_code !== DUPLICATE_KEY) {
-      return isLibsql ? reworded(error, serverWording(error, sql)) : error;
-    }
-    const code = settings.get(database, "libsqlUniqueCode") ??
-      (isLibsql ? "SQLITE_CONSTRAINT" : RELEASE_SETTINGS[settings.release(database)]?.libsqlUniqueCode);
-    return code === "SQLITE_CONSTRAINT" ? withPrimaryCode(error) : error;
-  };
-}
-
 /**
  * walraft's own client reads the `error` field, which stays the same. If the whole request fails, the service throws
  * the `cause` instead, because only a NodeError can be passed between nodes.
+ * @param sql the statement that failed, or undefined if it was only described
  */
-function reworded(error: NodeError, wording: Wording | undefined, cause: NodeError = error): unknown {
-  return wording === undefined ? error : new HranaFailure({ ...toHranaError(error), ...wording }, { cause });
-}
-
-function withPrimaryCode(error: NodeError): unknown {
-  const cause = new NodeError(error.code, error.message, { ...error.details, sqlite_code: 19 });
-  const { code, message } = toHranaError(cause);
-  return reworded(error, { code, message }, cause);
+export function asServerError(error: unknown, sql: string | undefined): unknown {
+  const wording = error instanceof NodeError ? serverWording(error, sql) : undefined;
+  if (wording === undefined) return error;
+  return new HranaFailure({ ...toHranaError(error), ...wording }, { cause: error });
 }
 
 const REQUEST_ERRORS: readonly (readonly [reason: string, Wording])[] = [
@@ -76,9 +48,10 @@ function serverWording(error: NodeError, sql: string | undefined): Wording | und
         ? undefined
         : { code: "SQLITE_UNKNOWN", message: `SQLite error: ${reason}` };
     }
-    default:
-      if (code === "SQLITE_BUSY_SNAPSHOT") return { code: "SQLITE_BUSY", message };
+    case "sql_error":
       return code === "SQLITE_ERROR" ? sqlErrorOf(message, error.details.sql_offset, sql) : undefined;
+    default:
+      return undefined;
   }
 }
 

@@ -18,12 +18,12 @@ function linesOf(level: LogLevel, names: readonly EventName[]): string[] {
 }
 
 /** @returns the text lines without their timestamps */
-function textOf(name: EventName, facts: Record<string, unknown>, isTerminal: boolean): string[] {
+function textOf(name: EventName, facts: Record<string, unknown>): string[] {
   const lines: string[] = [];
   const { error } = console;
   console.error = (line) => lines.push(line);
   try {
-    new ConsoleEvents("info", "text", isTerminal).event(name, facts);
+    new ConsoleEvents("info", "text").event(name, facts);
   } finally {
     console.error = error;
   }
@@ -31,19 +31,8 @@ function textOf(name: EventName, facts: Record<string, unknown>, isTerminal: boo
 }
 
 Deno.test("a text line ends with its level, after the time, the event and its fields", () => {
-  assert.deepEqual(textOf("became_leader", { term: 3 }, false), ["became_leader term=3 level=info"]);
-  assert.deepEqual(textOf("fatal", { reason: "no disk" }, true), ['fatal reason="no disk" level=error']);
-});
-
-Deno.test("a renamed event has one text line on a terminal, and one for each name elsewhere", () => {
-  assert.deepEqual(textOf("executor_replaced", { executor: "copier" }, true), [
-    "executor_replaced executor=copier formerly=sql_worker_replaced level=warn",
-  ]);
-  const lines = textOf("executor_replaced", { executor: "copier" }, false);
-  assert.deepEqual(lines, [
-    "executor_replaced executor=copier level=warn",
-    "sql_worker_replaced executor=copier now_called=executor_replaced level=warn",
-  ]);
+  assert.deepEqual(textOf("became_leader", { term: 3 }), ["became_leader term=3 level=info"]);
+  assert.deepEqual(textOf("fatal", { reason: "no disk" }), ['fatal reason="no disk" level=error']);
 });
 
 Deno.test("an unexpected request failure is logged as an error for every protocol", () => {
@@ -53,16 +42,8 @@ Deno.test("an unexpected request failure is logged as an error for every protoco
     "http_request_failed error",
     "line_request_failed error",
     "dqlite_request_failed error",
-    "wire_request_failed error",
     "mysql_command_failed error",
     "pages_request_failed error",
-  ]);
-});
-
-Deno.test("a renamed event is also logged under its former name", () => {
-  assert.deepEqual(linesOf("info", ["executor_replaced"]), [
-    "executor_replaced warn",
-    "sql_worker_replaced warn",
   ]);
 });
 

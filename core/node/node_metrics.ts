@@ -107,7 +107,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     ...peerMetrics(runtime),
     ...writeMetrics(writes.commits.totals),
     ...transactionMetrics(writes.concurrent.counts),
-  ].flatMap(withFormerName);
+  ];
 }
 
 function peerMetrics({ group, options }: NodeRuntime): Metric[] {
@@ -126,20 +126,6 @@ function peerMetrics({ group, options }: NodeRuntime): Metric[] {
     counter("peer_sent_bytes_total", "Bytes sent to other nodes", traffic.sentBytes),
     counter("peer_received_bytes_total", "Bytes received from other nodes", traffic.receivedBytes),
   ];
-}
-
-/**
- * These metrics are also exported under their former names, so that existing dashboards and alerts keep
- * working.
- */
-const FORMER_NAMES: Readonly<Record<string, string>> = {
-  executors_replaced_total: "sql_workers_replaced_total",
-  write_sqlite_executor_seconds_total: "write_sqlite_worker_seconds_total",
-};
-
-function withFormerName(metric: Metric): Metric[] {
-  const name = FORMER_NAMES[metric.name];
-  return name === undefined ? [metric] : [metric, { ...metric, name, help: `Former name of ${metric.name}` }];
 }
 
 /** An unknown value is NaN, which triggers no alert. */

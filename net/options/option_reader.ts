@@ -1,8 +1,6 @@
 /** Provides a command's option values and records where each value came from. */
 import { messageOf } from "../../core/base/thrown.ts";
 import { isOlderDirectory } from "./node/older_directory.ts";
-import { withPresentNames } from "./old_options.ts";
-import type { StartWarning } from "../server/serve_options.ts";
 import {
   environmentName,
   type GivenOption,
@@ -24,14 +22,12 @@ export class OptionReader {
   readonly #specs: readonly OptionSpec[];
   readonly #sources: OptionSources;
   readonly #options: ReadonlyMap<string, ResolvedOption>;
-  /** Warnings about renamed options. */
-  readonly warnings: readonly StartWarning[];
 
   /** Throws UsageError if a value is invalid for its option. */
   constructor(specs: readonly OptionSpec[], sources: OptionSources) {
     this.#specs = specs;
     this.#sources = sources;
-    ({ options: this.#options, warnings: this.warnings } = withPresentNames(resolveOptions(specs, sources)));
+    this.#options = resolveOptions(specs, sources);
   }
 
   /** Returns a reader in which these flags override the existing values. */

@@ -8,7 +8,7 @@ interface BaseSpec {
   readonly help: string;
   /** Describes the default in the help text, for an option that has no `default` value. */
   readonly defaultText?: string;
-  /** Hides the option from help. See `old_options.ts`. */
+  /** Hides the option from help. */
   readonly isHidden?: boolean;
 }
 

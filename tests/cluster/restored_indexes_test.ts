@@ -97,7 +97,7 @@ Deno.test("restore --all makes earlier positions cause a reset, however far the 
     const wirePort = freePorts(1);
     const [leader, follower] = [cluster.addNode(), cluster.addNode()];
     leader.listen("mysql");
-    leader.extra.push("--wire", `127.0.0.1:${wirePort}`);
+    leader.extra.push("--listen", `dqlite=127.0.0.1:${wirePort}`);
     for (const node of cluster.nodes) node.start();
     await cluster.ready();
     const position = await restore(follower, backup, positions);

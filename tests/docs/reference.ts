@@ -3,7 +3,7 @@ import { ok } from "node:assert/strict";
 import { z } from "zod";
 import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
-import { EVENT_GROUPS, type EventName, FORMER_NAMES } from "../../core/base/monitoring/log_events.ts";
+import { EVENT_GROUPS } from "../../core/base/monitoring/log_events.ts";
 import { BUILT_IN, type BuiltInProcedure } from "../../core/sql/procedures/built_in/built_in.ts";
 import { COMMANDS } from "../../net/cli/commands.ts";
 import { formatDuration, formatSize } from "../../net/options/amount.ts";
@@ -291,10 +291,7 @@ function errorsPage(): string {
 
 function eventsPage(): string {
   const sections = Object.entries(EVENT_GROUPS).flatMap(([heading, events]) => {
-    const rows = Object.entries(events).map(([name, [level, meaning]]) => {
-      const former = FORMER_NAMES[name as EventName]?.map(code).join(" and ");
-      return [code(name), level, former === undefined ? meaning : `${meaning} Also logged as ${former}.`];
-    });
+    const rows = Object.entries(events).map(([name, [level, meaning]]) => [code(name), level, meaning]);
     return [`## ${heading}`, table(["Event", "Level", "Meaning"], rows)];
   });
   return page("Server log events", [

@@ -18,7 +18,6 @@ const LIFECYCLE = {
   fatal: ["error", "The node cannot continue and exits."],
   cluster_founded: ["info", "The node bootstrapped a new cluster."],
   waits_for_cluster: ["info", "A starting node is waiting for the other nodes."],
-  option_renamed: ["warn", "An option was given by its former name."],
   old_folder_accepted: [
     "warn",
     "An unsafe option was accepted because version 0.1 created the data directory.",
@@ -333,18 +332,4 @@ export const LOG_EVENTS: Readonly<Record<EventName, EventTable[string]>> = {
   ...FLEETS,
   ...ACCESS,
   ...CONNECTIONS,
-};
-
-/**
- * The former names of renamed events. Such an event is logged once under each name, so that existing alerts
- * keep working. The exception is text output on a terminal, which prints one line and lists the former names
- * in a field.
- */
-export const FORMER_NAMES: { readonly [Name in EventName]?: readonly string[] } = {
-  dqlite_accept_failed: ["wire_accept_failed"],
-  dqlite_request_failed: ["wire_request_failed"],
-  executor_replaced: ["sql_worker_replaced"],
-  short_session_failed: ["short_writes_session_failed"],
-  short_statements_off: ["short_reads_off", "short_writes_off"],
-  waits_for_cluster: ["join_waits"],
 };

@@ -6,11 +6,10 @@ import {
   readNodeTuning,
   tuningFlags,
 } from "../../options/node/node_options.ts";
-import { type NodeTuning, type StartWarning } from "../../server/serve_options.ts";
+import type { NodeTuning } from "../../server/serve_options.ts";
 import { SafetyChecks } from "../../options/node/older_directory.ts";
 import { checkArchive } from "../../options/node/check_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../../options/node/port_options.ts";
-import { OLD_CLUSTER_OPTIONS } from "../../options/old_options.ts";
 import { CONFIG } from "../../options/shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { sharedPath } from "./cluster_plan.ts";
@@ -25,7 +24,6 @@ export interface ClusterOptions extends Pick<NodeTuning, "token" | "tokenFile" |
   readonly restart: boolean;
   /** Additional flags for every node. */
   readonly flags: readonly string[];
-  readonly warnings: readonly StartWarning[];
 }
 
 const port = <Name extends string>(name: Name, standard: number, help: string) =>
@@ -53,7 +51,6 @@ export const CLUSTER = command({
     LISTEN,
     { kind: "boolean", name: "restart", default: false, help: "restart a node that exits" },
     ...NODE_TUNING,
-    ...OLD_CLUSTER_OPTIONS,
     CONFIG,
   ],
   examples: ["walraft cluster --data ./data", "walraft cluster --data ./data --nodes 5 --restart"],
@@ -91,7 +88,7 @@ code 0). The nodes also stop if this process dies.`,
     }
     checkListeners(listen, tuning);
     const dataDirectory = reader.required("data");
-    const checks = new SafetyChecks(reader.isOlderDirectory(`${dataDirectory}/node-1`), reader.warnings);
+    const checks = new SafetyChecks(reader.isOlderDirectory(`${dataDirectory}/node-1`));
     checkClusterSecret(tuning, checks);
     checkArchive(tuning, `${dataDirectory}/node-1`);
     return {
@@ -105,9 +102,6 @@ code 0). The nodes also stop if this process dies.`,
       tokenFile,
       clusterSecrets,
       flags: tuningFlags(reader),
-      // Include only the warnings about renamed options. Each node logs its own warnings about unsafe legacy
-      // options.
-      warnings: reader.warnings,
     };
   },
   run: async (options, context) =>

@@ -16,7 +16,6 @@ function options(fields: Partial<ClusterOptions> = {}): ClusterOptions {
     raftPort: 7_001,
     listen: new Map(),
     restart: false,
-    warnings: [],
     token: undefined,
     clusterSecrets: [],
     flags: [],

@@ -9,11 +9,6 @@ import { parseHostPort } from "../../common/host_port.ts";
 
 type ClusterNode = ChildNode & { readonly node: PlannedNode };
 
-/**
- * If an event has been renamed, a node logs it twice: under the new name and under the former name. This
- * pattern matches the line with the former name, so that the line can be hidden on a terminal.
- */
-const FORMER_NAME_LINE = / now_called=\w+ level=\w+$/;
 /** The startup timeout. A cluster that is not ready by then is unlikely to recover. */
 const READY_MS_MAX = 60_000;
 const POLL_MS = 50;
@@ -24,9 +19,6 @@ const RESTART_PAUSE_MS = 1_000;
 
 /** Runs a development cluster until a signal arrives. Throws if it cannot start. */
 export async function runCluster(options: ClusterOptions, context: CommandContext): Promise<number> {
-  for (const { facts: { option, use } } of options.warnings) {
-    context.output.stderr(`${option} still works, but has been renamed to ${use}\n`);
-  }
   const cluster = new DevelopmentCluster(options, context);
   try {
     await cluster.start();
@@ -142,7 +134,6 @@ export class DevelopmentCluster {
     const nameWidth = this.#nodes.reduce((width, each) => Math.max(width, each.name.length), 0);
     const { output } = this.#context;
     const started = new ChildNode(command, environment, (line) => {
-      if (output.isErrorTerminal && FORMER_NAME_LINE.test(line)) return;
       output.stderr(`${node.name.padEnd(nameWidth)} | ${line}\n`);
     });
     const child = Object.assign(started, { node });

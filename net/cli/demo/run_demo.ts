@@ -52,7 +52,6 @@ function clusterOptions(options: DemoOptions, dataDirectory: string): ClusterOpt
     listen: new Map(),
     // This also restarts nodes that the user kills by hand.
     restart: true,
-    warnings: [],
     token: undefined,
     clusterSecrets: [],
     flags: [...options.flags, "--slow-ms=0", "--log-level=error"],

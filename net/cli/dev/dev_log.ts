@@ -54,8 +54,7 @@ export class DevLog {
       );
       return this.#write(`${facts.procedure} ! `, error);
     }
-    const isDuplicate = "now_called" in facts ||
-      (event === "timer_failed" && facts.error === this.#lastFailure);
+    const isDuplicate = event === "timer_failed" && facts.error === this.#lastFailure;
     if (isDuplicate || LEVELS.indexOf(level) < this.#least) return;
     const words = Object.entries(facts).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
     this.#write(`${level}: `, [event, ...words].join(" "));

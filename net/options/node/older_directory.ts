@@ -28,11 +28,10 @@ export function isOlderDirectory(directory: string, readFile: (path: string) => 
 /** Rejects unsafe options. If the data directory was created by version 0.1, this class only warns about them. */
 export class SafetyChecks {
   readonly isOlder: boolean;
-  readonly warnings: StartWarning[];
+  readonly warnings: StartWarning[] = [];
 
-  constructor(isOlder: boolean, warnings: readonly StartWarning[]) {
+  constructor(isOlder: boolean) {
     this.isOlder = isOlder;
-    this.warnings = [...warnings];
   }
 
   /** Throws UsageError, or records a warning for a version 0.1 directory. */

@@ -8,7 +8,7 @@ import {
   parseHostPort,
 } from "../../common/host_port.ts";
 import type { TlsFiles } from "../../common/tcp/credentials.ts";
-import { OLD_SERVE_OPTIONS } from "../old_options.ts";
+import { rejectRemovedOption } from "../removed_options.ts";
 import type { NodeTuning, ProtocolListener, ServeOptions } from "../../server/serve_options.ts";
 import { OptionReader } from "../option_reader.ts";
 import type { OptionSpec, OptionValues } from "../option_spec.ts";
@@ -130,7 +130,6 @@ export const SERVE_OPTIONS = [
     max: 125,
     help: "exit code if the node was removed from the cluster; 0 prevents a restart on failure",
   },
-  ...OLD_SERVE_OPTIONS,
   CONFIG,
 ] as const satisfies readonly OptionSpec[];
 
@@ -141,7 +140,10 @@ export const SERVE_OPTIONS = [
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {
   const unknown = Object.keys(given).find((name) => !SERVE_OPTIONS.some((spec) => spec.name === name));
-  if (unknown !== undefined) throw new UsageError(`Unknown option --${unknown}`);
+  if (unknown !== undefined) {
+    rejectRemovedOption(unknown, `--${unknown}`);
+    throw new UsageError(`Unknown option --${unknown}`);
+  }
   const reader = new OptionReader(SERVE_OPTIONS, { flags: { processes: 0, ...given } });
   const options = readServeOptions(reader.valuesOf(SERVE_OPTIONS), reader);
   if (options.fleet !== undefined) {
@@ -162,7 +164,7 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
   const { role, weight, failureDomain, exitWithParent } = given;
   const tuning = readNodeTuning(reader);
   const dataDirectory = reader.required("data");
-  const checks = new SafetyChecks(reader.isOlderDirectory(dataDirectory), reader.warnings);
+  const checks = new SafetyChecks(reader.isOlderDirectory(dataDirectory));
   checkClusterSecret(tuning, checks);
   checkArchive(tuning, dataDirectory);
   const certificates = given.raftTls;

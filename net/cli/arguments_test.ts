@@ -177,8 +177,7 @@ Deno.test("parseCommandLine() prefers flag, then environment, then file, then de
 
 Deno.test("parseCommandLine() reports errors in the config file", () => {
   const files = {
-    // A byte order mark is not an error.
-    "unknown.json": '\ufeff{"dta":"d"}',
+    "unknown.json": '{"dta":"d"}',
     "snake.json": '{"http_port":1}',
     "kind.json": '{"heartbeat-ms":"soon"}',
     "array.json": "[]",
@@ -428,6 +427,7 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
     mode: "csv",
     level: "linearizable",
     history: undefined,
+    encoding: undefined,
   });
   assert.deepEqual(options(SHELL, "shell", { WALRAFT_URL: "c:3" }).urls, ["c:3"]);
   assert.deepEqual(options(STATUS, "status").urls, ["http://127.0.0.1:4001"]);

@@ -1,4 +1,6 @@
 /** Connects a command to the process's streams, signals and environment. */
+import { fstatSync, read } from "node:fs";
+import { promisify } from "node:util";
 import { programVersion } from "../../core/host/program_version.ts";
 import { readOptionFile } from "../common/special_files.ts";
 import type { CommandContext } from "./command.ts";
@@ -9,6 +11,8 @@ import { installedCommand, selfCommand } from "./self_command.ts";
 
 /** How often to check whether the launcher has been killed. */
 const LAUNCHER_POLL_MS = 500;
+
+const PEEK_BYTES = 256 * 1024;
 
 const encoder = new TextEncoder();
 
@@ -59,7 +63,18 @@ function processInput(signal: AbortSignal): Input {
     isTerminal: Deno.stdin.isTerminal(),
     // The signal lets Ctrl-C interrupt a read from an idle pipe.
     bytes: () => Deno.stdin.readable.pipeThrough(new TransformStream(), { signal }),
+    peek: () => fstatSync(0).isFile() ? peekStandardInput() : undefined,
   };
+}
+
+async function* peekStandardInput(): AsyncGenerator<Uint8Array> {
+  for (let position = 0;;) {
+    const buffer = new Uint8Array(PEEK_BYTES);
+    const { bytesRead } = await promisify(read)(0, buffer, 0, buffer.length, position);
+    if (bytesRead === 0) return;
+    position += bytesRead;
+    yield buffer.subarray(0, bytesRead);
+  }
 }
 
 /**

@@ -1,11 +1,12 @@
 import { equal, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
-import { fileText, WrongEncoding } from "./file_text.ts";
+import { EncodingError } from "../common/file_encoding.ts";
+import { fileText } from "./file_text.ts";
 
 async function decoded(bytes: Uint8Array<ArrayBuffer>, pieceBytes: number): Promise<string> {
   const source = { name: "t.csv", bytes: bytes.length, open: () => new Blob([bytes]).stream() };
-  const encoding = { encoding: "utf-8", isCompressed: false };
+  const encoding = { start: bytes, encoding: undefined, isCompressed: false };
   return (await Array.fromAsync(fileText(source, encoding, undefined, pieceBytes))).join("");
 }
 
@@ -17,7 +18,7 @@ Deno.test("fileText() removes only the first byte order mark, wherever its piece
 Deno.test("fileText() rejects invalid UTF-8, wherever its pieces end", async () => {
   for (const text of ["abcdef\xe9gh", "abcde\xc3gh\xa9i", "abcdef\xf0\x9f"]) {
     for (let size = 1; size <= 12; size++) {
-      await rejects(decoded(Buffer.from(text, "latin1"), size), WrongEncoding);
+      await rejects(decoded(Buffer.from(text, "latin1"), size), EncodingError);
     }
   }
 });
@@ -29,7 +30,9 @@ Deno.test("fileText() reads every member of a gzip file, and rejects a corrupt o
       (_, i) => Uint8Array.from(bytes.subarray(i * size, (i + 1) * size)),
     );
     const source = { name: "t.csv.gz", bytes: bytes.length, open: () => ReadableStream.from(chunks) };
-    return (await Array.fromAsync(fileText(source, { encoding: "utf-8", isCompressed: true }))).join("");
+    return (await Array.fromAsync(
+      fileText(source, { start: new Uint8Array(0), encoding: undefined, isCompressed: true }),
+    )).join("");
   };
   const parts = ["a\n", "", "b".repeat(65_536), "c", ""];
   const file = Buffer.concat(parts.map((part) => gzipSync(part)));

@@ -48,13 +48,11 @@ Deno.test("inspectFile() reads the same table from every common CSV variant", as
     "no last line break": PEOPLE.trimEnd(),
     "UTF-16 with tabs": utf16("\ufeff" + swap(PEOPLE, "\t")),
     "UTF-16, big end first": utf16("\ufeff" + PEOPLE, false),
-    "UTF-16 without a mark": utf16(PEOPLE),
     "sep=": "sep=;\r\n" + swap(PEOPLE, ";"),
     semicolons: swap(PEOPLE, ";"),
     pipes: swap(PEOPLE, "|"),
     tabs: swap(PEOPLE, "\t"),
     "German Excel": german,
-    "Windows-1252": latin1(german),
     "title above": `People of 2024,,,\n,,,\n${PEOPLE}`,
     "short title above": `People of 2024\n\n${PEOPLE}`,
     "empty rows": PEOPLE.replaceAll("\n", "\n\n") + ",,,\n",
@@ -154,7 +152,6 @@ Deno.test("inspectFile() asks about ambiguous input and gives the line and value
   assert.match((await see(ofR)).questions[0] ?? "", /^header: row 1 has fewer names than there are columns/);
   assert.equal((await see(ofR, { header: true })).columns, "height:text weight:real column_3:integer");
   const cyrillic = latin1("\xc8\xec\xff;\xce\xef\xe8\xf1\n\xc0\xed\xed\xe0;1\n");
-  assert.match((await see(cyrillic)).questions[0] ?? "", /^encoding: it is not UTF-8/);
   assert.deepEqual((await see(cyrillic, { encoding: "windows-1251" })).rows, [["Анна", 1]]);
 });
 
@@ -173,14 +170,12 @@ Deno.test("inspectFile() does not mistake an amount with grouped digits for a ve
   assert.equal(await of("sum;a\n0,5;a\n-1.234,50;a\n"), 'all values are numbers, and line 2 has "0,5"');
 });
 
-Deno.test("inspectFile() asks for the encoding if Windows-1252 produces gibberish", async () => {
-  const shortJapanese = "\x96\xbc\x91O,\x94N\x97\xee\n\x91\xbe\x98Y,30\n";
-  const polish = "miasto;a\n\xa3\xf3d\x9f;1\n";
-  for (const text of [shortJapanese, polish]) {
-    assert.match((await see(latin1(text))).questions[0] ?? "", /^encoding: it is not UTF-8/, text);
-  }
-  const western = "name;a\nPeter\xb4s;1\nO\xb4Neill;2\nsales in \xa3m;3\n\xabT\xeate\xbb;4\n\xbd kg;5\n";
-  assert.deepEqual((await see(latin1(western))).questions, []);
+Deno.test("inspectFile() never guesses an encoding", async () => {
+  const czech = latin1("name;a\nDvo\xf8\xe1k;1\n");
+  await assert.rejects(see(czech), /: it is not UTF-8 text \(line 2\); .*--encoding/);
+  assert.deepEqual((await see(czech, { encoding: "windows-1250" })).rows[0]?.[0], "Dvořák");
+  await assert.rejects(see(utf16(PEOPLE)), /UTF-16 without a byte order mark; .*--encoding/);
+  assert.deepEqual(await see(utf16(PEOPLE), { encoding: "utf-16le" }), await see(PEOPLE));
 });
 
 Deno.test("inspectFile() detects a header and makes column names unique", async () => {

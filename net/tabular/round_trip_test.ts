@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { latin1, memoryFile, utf16 } from "../../tests/support/memory_file.ts";
+import { memoryFile, utf16 } from "../../tests/support/memory_file.ts";
 import type { SqlValue } from "../client/mod.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { readRows } from "./read_rows.ts";
@@ -101,11 +101,4 @@ Deno.test("a table round-trips through CSV in every dialect and encoding", async
     ),
     { seed: SEED, numRuns: 300 },
   );
-});
-
-Deno.test("a Windows-1252 file is decoded correctly and gets a note", async () => {
-  const file = memoryFile(latin1("name;city\nJos\xe9;K\xf6ln\n"));
-  const plan = await inspectFile(file);
-  assert.deepEqual(plan.columns.map(({ examples }) => examples), [["José"], ["Köln"]]);
-  assert.deepEqual(plan.notes, ['it is not UTF-8, and was read as windows-1252: "José" in line 2']);
 });

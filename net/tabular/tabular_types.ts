@@ -23,7 +23,7 @@ export type ColumnType = "text" | "integer" | "real" | "date" | "blob" | "any";
  */
 export interface ReadOptions {
   readonly format?: FileFormat;
-  /** A `TextDecoder` label, such as `windows-1252`. */
+  /** A `TextDecoder` label, such as `windows-1252`. Default: what the byte order mark declares, or UTF-8. */
   readonly encoding?: string;
   /** One character, `tab`, or `none` for a file with one column. */
   readonly delimiter?: string;
@@ -128,7 +128,7 @@ export const CHOSEN = "you chose this type";
 
 /** An ambiguity in the file. To resolve it, inspect the file again with `option` set to one of the choices. */
 export interface Question {
-  readonly option: "decimal" | "dates" | "header" | "uneven" | "encoding" | "key" | "delimiter" | "skip";
+  readonly option: "decimal" | "dates" | "header" | "uneven" | "key" | "delimiter" | "skip";
   /** A description of the ambiguity, including the line and value. */
   readonly text: string;
   readonly choices: readonly { readonly value: string; readonly meaning: string }[];
@@ -138,7 +138,10 @@ export interface Question {
 export interface FileLayout {
   readonly format: FileFormat;
   /** A `TextDecoder` label. */
-  readonly encoding: string;
+  /** The first bytes after decompression, which include any byte order mark. */
+  readonly start: Uint8Array;
+  /** The encoding that the user specified. */
+  readonly encoding: string | undefined;
   readonly isCompressed: boolean;
   /** The CSV delimiter. */
   readonly delimiter: string;

@@ -220,7 +220,7 @@ Deno.test("SQL scripts", async (test) => {
       const { way, code, printed } of scene.ways(Uint8Array.from(sql, (each) => each.charCodeAt(0)))
     ) {
       strictEqual(code, 1, way);
-      match(printed, /not UTF-8 text \(line 2\); .*iconv/);
+      match(printed, /not UTF-8 text \(line 2\); .*--encoding/);
     }
   });
 

@@ -1,4 +1,5 @@
 /** Captures everything that a command prints. */
+import { readOptionFile } from "../../net/common/special_files.ts";
 import type { CommandContext } from "../../net/cli/command.ts";
 import type { Output } from "../../net/cli/terminal/output.ts";
 
@@ -85,7 +86,7 @@ export function capturedContext(options: ContextOptions = {}): CapturedContext {
       },
     },
     environment: options.environment ?? {},
-    readFile: (path) => Deno.readTextFileSync(path),
+    readFile: readOptionFile,
     signal: interrupted.signal,
     version: "0.0.1",
     entry: new URL("../../main.ts", import.meta.url).href,

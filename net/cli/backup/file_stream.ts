@@ -17,7 +17,8 @@ export async function* readChunks(
   file: Deno.FsFile,
   onBytes: (bytes: number) => void = () => {},
 ): AsyncGenerator<Uint8Array<ArrayBuffer>> {
-  await file.seek(0, Deno.SeekMode.Start);
+  // A FIFO cannot seek.
+  if ((await file.stat()).isFile) await file.seek(0, Deno.SeekMode.Start);
   for (let total = 0;;) {
     const buffer = new Uint8Array(CHUNK_BYTES);
     const bytes = await file.read(buffer);

@@ -1,4 +1,5 @@
 import { open, rename, rm } from "node:fs/promises";
+import { decodeFile, EncodingError } from "../../common/file_encoding.ts";
 
 export const PUBLIC = 0o644;
 export const PRIVATE = 0o600;
@@ -10,10 +11,11 @@ export interface Owner {
 
 export function readIfExists(path: string): string | undefined {
   try {
-    return Deno.readTextFileSync(path);
+    return decodeFile(Deno.readFileSync(path));
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
+    if (!(error instanceof EncodingError)) throw error;
+    throw new Error(`Cannot read ${path}: ${error.message}`, { cause: error });
   }
 }
 

@@ -1,5 +1,6 @@
 /** Runs the node of `walraft dev` as a child process, and keeps its database in sync with the project. */
 import { existsSync } from "node:fs";
+import { readOptionFile } from "../../common/special_files.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { USED_NAMES_TABLE } from "../../../core/base/tables/first_use.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
@@ -100,7 +101,7 @@ function storedToken(path: string): string {
     Deno.writeTextFileSync(path, `${crypto.getRandomValues(new Uint8Array(32)).toHex()}\n`, { mode: 0o600 });
   }
   try {
-    return parseTokenFile(Deno.readTextFileSync(path))[0]!;
+    return parseTokenFile(readOptionFile(path))[0]!;
   } catch (cause) {
     throw new UsageError(`Cannot use the admin token in ${path}: ${messageOf(cause)}`, { cause });
   }

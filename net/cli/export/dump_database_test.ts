@@ -155,7 +155,7 @@ async function roundTrip(
     Deno.writeTextFileSync(`${base}.sql`, [...dumpDatabase(copy, [], rowCharactersMax)].join(""));
   }
   const context = capturedContext();
-  await buildNativeFile(await openSource(`${base}.sql`, context), paths[1]!, context);
+  await buildNativeFile(await openSource(`${base}.sql`, context), {}, paths[1]!, context);
   const args = ["-bail", paths[2]!, "PRAGMA synchronous = OFF", `.read '${base}.sql'`];
   equal(new TextDecoder().decode((await new Deno.Command("sqlite3", { args }).output()).stderr), "");
   return paths;

@@ -25,7 +25,10 @@ export async function runLoad(options: LoadOptions, context: ClientContext): Pro
   const { client } = context;
   const startMs = performance.now();
   const source = await openSource(file, context);
-  if (options.table !== undefined || options.read?.format !== undefined || isTableFile(file, source.header)) {
+  if (
+    options.table !== undefined || options.read?.format !== undefined ||
+    isTableFile(file, source.header, options.read)
+  ) {
     return await loadRows(client, options, source, context, startMs);
   }
   const isDatabase = isSqliteFile(source.header);
@@ -139,7 +142,7 @@ async function loadThroughFile(
   const isUpgradedCluster = async (): Promise<boolean> =>
     !isSince05((await context.client.cluster({ signal: context.signal })).clusterId);
   const { summary } = await uploadLocalFile(options, context, async (path) => {
-    const outcome = await buildNativeFile(source, path, context, isUpgradedCluster);
+    const outcome = await buildNativeFile(source, options.read ?? {}, path, context, isUpgradedCluster);
     await source.checkUnchanged();
     statements = outcome.statements;
     if (!await isFailedDump(outcome, path, context)) return;

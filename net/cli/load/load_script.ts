@@ -1,5 +1,6 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError, WalraftError } from "../../client/mod.ts";
+import type { EncodingOption } from "../../common/file_encoding.ts";
 import { visible } from "../../common/table_format.ts";
 import type { CommandContext } from "../command.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
@@ -9,6 +10,7 @@ import { adviceForError } from "./scripts/script_origin.ts";
 import { PrivateDatabase } from "./scripts/private_database.ts";
 import { CommittedEarly } from "./scripts/private_transactions.ts";
 import { endsInTransaction, findRolledBack } from "./scripts/rolled_back.ts";
+import { checkScript } from "./scripts/decode_script.ts";
 import { ScriptReader } from "./scripts/read_script.ts";
 import { SCRIPT_RULES } from "../../client/scripts/script_rules.ts";
 import { MissingCommit, ScriptConnection, ScriptRunner } from "../../client/scripts/script_runner.ts";
@@ -65,6 +67,7 @@ export interface ScriptOutcome {
  */
 export async function buildNativeFile(
   source: Source,
+  option: EncodingOption,
   path: string,
   context: CommandContext,
   isUpgradedCluster?: () => Promise<boolean>,
@@ -72,24 +75,25 @@ export async function buildNativeFile(
   const open = (): PrivateDatabase => new PrivateDatabase(path, isUpgradedCluster);
   using script = await rereadable(source);
   try {
-    return await runScript(script, open, context, () => false);
+    return await runScript(script, option, open, context, () => false);
   } catch (error) {
     if (!(error instanceof CommittedEarly)) throw error;
   }
   await Deno.remove(path);
-  const statements = new ScriptReader(script.name, script.open(() => {})).statements();
-  return await runScript(script, open, context, await findRolledBack(statements, context.signal));
+  const statements = new ScriptReader(script.name, script.open(() => {}), option).statements();
+  return await runScript(script, option, open, context, await findRolledBack(statements, context.signal));
 }
 
 async function runScript(
   script: Source,
+  option: EncodingOption,
   open: () => PrivateDatabase,
   context: CommandContext,
   isSkipped: (statement: StatementText) => boolean,
 ): Promise<ScriptOutcome> {
   using bar = new ProgressBar(context.output, "running", script.bytes);
   using db = open();
-  const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
+  const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)), option);
   let last: StatementText | undefined;
   let isDump = false;
   const statements = await eachStatement(reader, context.signal, (statement) => {
@@ -128,13 +132,15 @@ const UNCHECKED_BYTES_MAX = 1024 * 1024;
 export async function sendScript(
   client: Client,
   options: LoadOptions,
-  script: Source,
+  source: Source,
   context: CommandContext,
 ): Promise<string> {
+  const option = options.read ?? {};
+  using script = await rereadable(source);
   using bar = new ProgressBar(context.output, "sending", script.bytes);
   const database = client.database(options.database);
   const done: Progress = { statements: 0, batches: 0, changes: 0, index: 0, lastLine: 0, hasPart: false };
-  const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)));
+  const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)), option);
   using translator = new ScriptTranslator();
   const rules = { ...SCRIPT_RULES.load, batchStatements: options.batchStatements };
   const runner = new ScriptRunner<LineStatement>(new ScriptConnection(database), rules, {
@@ -148,9 +154,14 @@ export async function sendScript(
     for (const statement of statements) await runner.run(statement, { signal });
   };
   try {
-    if (script.path !== undefined && (script.bytes ?? 0) > UNCHECKED_BYTES_MAX) {
-      const statements = new ScriptReader(script.name, script.open(() => {})).statements();
+    // Both checks decode the whole script, so an invalid byte is found before the first batch.
+    if ((script.bytes ?? 0) > UNCHECKED_BYTES_MAX) {
+      const statements = new ScriptReader(script.name, script.open(() => {}), option).statements();
       if (await endsInTransaction(statements, signal)) throw new MissingCommit();
+    } else {
+      await checkScript(script.open(() => {}), option, signal).catch((cause) => {
+        throw new Error(`Cannot load ${script.name}: ${messageOf(cause)}`, { cause });
+      });
     }
     await eachStatement(reader, signal, (statement) => runAll(translator.translate(statement)));
     await runAll(translator.finish());

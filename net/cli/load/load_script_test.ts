@@ -16,7 +16,7 @@ async function loaded(
     const input = { ...context.input, bytes: () => new Blob([script]).stream() };
     await Deno.writeTextFile(`${directory}/a.sql`, script);
     const source = await openSource(from === "pipe" ? "-" : `${directory}/a.sql`, { ...context, input });
-    await buildNativeFile(source, `${directory}/a.db`, context, () => Promise.resolve(isUpgraded));
+    await buildNativeFile(source, {}, `${directory}/a.db`, context, () => Promise.resolve(isUpgraded));
     using db = new DatabaseSync(`${directory}/a.db`);
     return db.prepare("SELECT author FROM book").all().map(({ author }) => author);
   } finally {

@@ -459,7 +459,7 @@ Deno.test("load rejects scripts that are not SQLite SQL, with advice, and skips 
     const rejected: [string, RegExp][] = [
       [".headers on\nSELECT 1;", /:1: "\.headers on" is a shell command.*remove the line/],
       ["CREATE TABLE u (a);\r\n.mode csv\r\n", /:2: "\.mode csv" is a shell command/],
-      ["CREATE TABLE u (a);\n\0\nINSERT INTO u VALUES (1);", /:2: it contains a NUL character/],
+      ["CREATE TABLE u (a);\n\n\0\nINSERT INTO u VALUES (1);", /:3: it contains a NUL character/],
       [
         "-- MySQL dump 10.13  Distrib 8.0\n\nSET NAMES utf8mb4;",
         /:3: near "SET".*MySQL or MariaDB dump.*--listen mysql=/,

@@ -3,6 +3,7 @@ import { markApplied, toSteps } from "../../client/migrate.ts";
 import { isWalraftError, type PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, REQUEST } from "../connection/client_command.ts";
+import { checkEncoding, ENCODING } from "../options/encoding_option.ts";
 import { describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
@@ -44,6 +45,7 @@ export const MIGRATE = clientCommand({
       max: 64,
       help: "how many databases to migrate in parallel",
     },
+    ENCODING,
   ],
   timeout: {
     ...REQUEST,
@@ -59,6 +61,7 @@ export const MIGRATE = clientCommand({
 If a database fails, the others continue and the exit code is 1; run the command again to finish. For a database that
 another tool has migrated, run it once with --baseline. Programs can use db.migrate() and client.migrateAll().`,
   read({ database, databases, ...others }, reader) {
+    checkEncoding(others.encoding);
     const given = { ...others, hasTimeout: reader.source("timeout-ms") !== "default" };
     // If either `--database` or `--databases` is given as a flag, the environment variables of both options
     // are ignored. For example, WALRAFT_DATABASE never adds a database to a `--databases` list.
@@ -74,13 +77,14 @@ another tool has migrated, run it once with --baseline. Programs can use db.migr
   },
   /** Prints each database's result as soon as it is known. */
   async run(
-    { directory, databases, baseline, concurrency, hasTimeout, timeoutMs },
+    { directory, databases, baseline, concurrency, encoding, hasTimeout, timeoutMs },
     { client, output, signal },
   ) {
     const { readMigrationFiles } = await import("./migration_files.ts");
     const files = await readMigrationFiles(
       directory,
       (name, reason) => output.stderr(`Skipped ${name}: ${reason}\n`),
+      { encoding },
     );
     const lastRecorded = baseline === undefined ? undefined : findBaseline(baseline, files);
     const notes = new Set<string>();

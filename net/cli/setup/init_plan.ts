@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { readOptionFile } from "../../common/special_files.ts";
 import { isLoopback, parseHostPort } from "../../common/host_port.ts";
 import { parseTokenFile } from "../../common/token_file.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -73,7 +74,7 @@ export async function planInit(options: InitOptions): Promise<InitPlan> {
     if (keys !== undefined) files.set(KEYS_FILE, keys);
     checkCertificate(node, options.directory);
     const read = (path: string): string =>
-      files.get(path) ?? (path === "ca.pem" ? "" : Deno.readTextFileSync(resolve(directory, path)));
+      files.get(path) ?? (path === "ca.pem" ? "" : readOptionFile(resolve(directory, path)));
     const service = await checkConfig(resolve(directory, CONFIG_FILE), config, read);
     const hasKeys = keys !== undefined || existsSync(join(directory, KEYS_FILE));
     lacksBucketKeys ||= service.hasBucket && !service.node.archiveInstanceRole && !hasKeys;

@@ -1,10 +1,10 @@
 /** Reads a node's directory, and describes the same node after its installation. */
 import { existsSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
+import { readOptionFile } from "../../common/special_files.ts";
 import { ConsoleEvents } from "../../../core/host/console_events.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { parseHostPort } from "../../common/host_port.ts";
-import { withoutByteOrderMarks } from "../../common/secret_file.ts";
 import { trialProblem } from "../../common/tcp/credentials.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { openMemberTls, openTls, tokenVerifiers } from "../../node/credentials.ts";
@@ -53,7 +53,7 @@ export async function readInstalledNode(source: string, root: string): Promise<I
   const { node } = await checkConfig(
     join(source, CONFIG_FILE),
     withFilesIn(source, config),
-    Deno.readTextFileSync,
+    readOptionFile,
   );
   const certificateName = await checkCredentials(node);
   checkCertificateHost(node);
@@ -68,9 +68,8 @@ export async function readInstalledNode(source: string, root: string): Promise<I
         `Cannot install ${name}: it is outside ${source}; move it there, or use an absolute path`,
       );
     }
-    const text = Deno.readTextFileSync(join(source, name));
-    // systemd ignores a variable that follows a byte order mark.
-    files.set(path, name === KEYS_FILE ? withoutByteOrderMarks(text) : text);
+    // The copy is UTF-8 without a byte order mark, which systemd requires of its environment file.
+    files.set(path, readOptionFile(join(source, name)));
   }
   const installed = withFilesIn(configDirectory, config);
   const configPath = join(configDirectory, CONFIG_FILE);
@@ -78,7 +77,7 @@ export async function readInstalledNode(source: string, root: string): Promise<I
   const service = await checkConfig(
     configPath,
     installed,
-    (path) => files.get(path) ?? Deno.readTextFileSync(path),
+    (path) => files.get(path) ?? readOptionFile(path),
   );
   return {
     source,
@@ -111,7 +110,7 @@ async function checkCredentials(
 function checkCertificateHost({ tls, raftTls, advertiseHttp }: ServeOptions): void {
   if (tls === undefined || tls.certificate !== raftTls?.certificate || advertiseHttp === undefined) return;
   const { host } = parseHostPort(advertiseHttp, CONFIG_FILE);
-  if (isCertificateFor(Deno.readTextFileSync(tls.certificate), host)) return;
+  if (isCertificateFor(readOptionFile(tls.certificate), host)) return;
   throw new UsageError(
     `Cannot install ${tls.certificate}: it is not valid for ${host}, where clients reach the node; ` +
       `run walraft certs again, and add --host ${host}`,

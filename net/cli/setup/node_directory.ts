@@ -27,7 +27,7 @@ export function readJsonObject(path: string): Config | undefined {
   const text = readIfExists(path);
   if (text === undefined) return undefined;
   try {
-    const value: unknown = JSON.parse(withoutByteOrderMarks(text));
+    const value: unknown = JSON.parse(text);
     if (value instanceof Object && !Array.isArray(value)) return value as Config;
     throw new Error("it must contain one JSON object");
   } catch (cause) {

@@ -1,12 +1,14 @@
 /** The dot commands that read and write files. */
 import { standardStreamOf } from "../../common/special_files.ts";
 import { saveDatabase, targetName } from "../backup/save_database.ts";
-import { decodeScript } from "../load/scripts/decode_script.ts";
+import { openStream } from "../backup/file_stream.ts";
 import { formatBytes } from "../../common/table_format.ts";
 import { withCopy } from "../export/copied_database.ts";
 import { dumpDatabase } from "../export/dump_database.ts";
 import { type DotCommands, required } from "./dot_command.ts";
 import { importFile } from "./import_command.ts";
+import type { Input } from "../terminal/output.ts";
+import { checkedScript } from "./script_input.ts";
 import type { ShellSession } from "./shell_session.ts";
 
 export const FILE_COMMANDS: DotCommands = [
@@ -17,10 +19,8 @@ export const FILE_COMMANDS: DotCommands = [
       const path = required(args, ".read FILE");
       // A script can generate SQL and then read it.
       if (session.isBehind && session.results.isWriting(path)) await session.runner.openStream({ signal });
-      const bytes = standardStreamOf(path) === "stdin"
-        ? session.takeInput()
-        : (await Deno.open(path)).readable;
-      await session.nestedScript(decodeScript(bytes), signal);
+      const input = standardStreamOf(path) === "stdin" ? session.takeInput() : await openScript(path);
+      await session.nestedScript(checkedScript(input, session, signal), signal);
     },
   }],
   ["import", {
@@ -55,6 +55,11 @@ export const FILE_COMMANDS: DotCommands = [
     run: (_, args) => Deno.chdir(required(args, ".cd DIRECTORY")),
   }],
 ];
+
+async function openScript(path: string): Promise<Pick<Input, "bytes" | "peek">> {
+  const { isFile } = await Deno.stat(path);
+  return { bytes: () => openStream(path), peek: () => isFile ? openStream(path) : undefined };
+}
 
 function withoutPipe(path: string | undefined): string | undefined {
   if (path?.startsWith("|")) {

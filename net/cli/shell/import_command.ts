@@ -51,8 +51,12 @@ export async function importFile(
       );
     }
   }
-  const read = toReadOptions(new OptionReader(READ_OPTIONS, { flags }).valuesOf(READ_OPTIONS));
-  const input = { isTerminal: false, bytes: () => session.takeInput() };
+  const read = toReadOptions(
+    new OptionReader(READ_OPTIONS, { flags: { encoding: session.encoding, ...flags } }).valuesOf(
+      READ_OPTIONS,
+    ),
+  );
+  const input = { isTerminal: false, bytes: () => session.takeInput().bytes() };
   const context = { input, output: session.output, signal };
   const source = await openSource(path, context);
   const load = { table, read, isPositional: true, replace: false, timeoutMs };

@@ -3,7 +3,7 @@ import type { ClientContext, ConnectionOptions } from "../connection/client_comm
 import { describeError } from "../terminal/describe_error.ts";
 import { defaultHistoryFile, readHistory, writeHistory } from "./history_file.ts";
 import { type LineEditor, terminalEditor } from "./line_editor.ts";
-import { decodeScript } from "../load/scripts/decode_script.ts";
+import { checkedScript } from "./script_input.ts";
 import type { ShellOptions } from "./shell.ts";
 import { ShellSession } from "./shell_session.ts";
 import { complete } from "./tab_completion.ts";
@@ -27,11 +27,14 @@ export async function runShell(
   );
   session.setView(options.level, undefined);
   if (commands.length > 0) session.input = context.input;
+  session.encoding = options.encoding;
   session.guard = options.guard;
   session.runner.dryRun = options.dryRun;
   session.runner.settings.timeoutMs = options.timeoutMs;
   if (!isInteractive) {
-    const scripts = commands.length === 0 ? [decodeScript(context.input.bytes())] : commands.map(only);
+    const scripts = commands.length === 0
+      ? [checkedScript(context.input, options, context.signal)]
+      : commands.map(only);
     for (const script of scripts) {
       if (session.state === "running") await session.script(script, context.signal);
     }

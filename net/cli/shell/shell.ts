@@ -1,4 +1,5 @@
 import { clientCommand } from "../connection/client_command.ts";
+import { checkEncoding, ENCODING } from "../options/encoding_option.ts";
 import { OUTPUT_MODES, type OutputMode } from "./result_format.ts";
 
 export const SHELL_LEVELS = ["linearizable", "index", "stale"] as const;
@@ -14,6 +15,7 @@ export interface ShellOptions {
   readonly dryRun: boolean;
   /** The history file. If undefined, the default path is used. */
   readonly history: string | undefined;
+  readonly encoding?: string | undefined;
 }
 
 export const SHELL = clientCommand({
@@ -64,6 +66,7 @@ export const SHELL = clientCommand({
       defaultText: "walraft/history in the user's cache directory",
       help: "history file",
     },
+    { ...ENCODING, help: "encoding of piped input, .read and .import, such as windows-1252" },
   ],
   examples: [
     "walraft shell shop",
@@ -73,6 +76,10 @@ export const SHELL = clientCommand({
     `Type .help in the shell to list its commands. On a terminal, BEGIN starts an interactive transaction. In a script
 or dry run, statements between BEGIN and COMMIT are buffered and sent as one transaction.
 With -c or piped input, the first failing statement stops the shell with exit code 1.`,
+  read(given): ShellOptions {
+    checkEncoding(given.encoding);
+    return given;
+  },
   endsWithReader: true,
   run: async (options, context) => await (await import("./run_shell.ts")).runShell(options, context),
 });

@@ -51,6 +51,8 @@ export class ShellSession implements AsyncDisposable {
   readonly results: ResultTarget;
   /** Standard input, if it is still available to `.read` and `.import`. */
   input: Input | undefined;
+  /** The encoding of the files that `.read` and `.import` read. */
+  encoding: string | undefined;
   mode: OutputMode;
   headers = true;
   timer = false;
@@ -179,10 +181,10 @@ export class ShellSession implements AsyncDisposable {
     await this.runner.close();
   }
 
-  takeInput(): ReadableStream<Uint8Array<ArrayBuffer>> {
+  takeInput(): Input {
     const { input } = this;
     this.input = undefined;
-    if (input !== undefined) return input.bytes();
+    if (input !== undefined) return input;
     throw new Error("Standard input is already in use; pass the commands with -c, and read it only once");
   }
 

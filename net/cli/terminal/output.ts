@@ -25,4 +25,6 @@ export class ReaderGone extends Error {
 export interface Input {
   readonly isTerminal: boolean;
   bytes(): ReadableStream<Uint8Array<ArrayBuffer>>;
+  /** Reads a regular file from its start without consuming the input. Returns undefined for a pipe. */
+  peek?(): AsyncIterable<Uint8Array> | undefined;
 }

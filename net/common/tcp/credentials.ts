@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
+import { decodeFile } from "../file_encoding.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
@@ -168,7 +169,7 @@ export interface Credentials {
 function readPems({ certificate, key, authority, peerAuthority }: TlsFiles): PemStrings {
   const read = (file: string): string | Error => {
     try {
-      return withoutByteOrderMarks(readFileSync(file, "utf8"));
+      return withoutByteOrderMarks(decodeFile(readFileSync(file)));
     } catch (error) {
       return error as Error;
     }

@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { Database } from "../../client/mod.ts";
+import { EncodingError } from "../../common/file_encoding.ts";
 import { importRows } from "../../tabular/import_rows.ts";
 import { inspectFile } from "../../tabular/inspect_file.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
@@ -9,6 +10,7 @@ import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
+import { EncodingChoice } from "./encoding_choice.tsx";
 import { ImportPlan } from "./import_plan.tsx";
 import { tableNameOf } from "./table_name.ts";
 import { withoutFlags } from "./without_flags.ts";
@@ -27,7 +29,7 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
   const [file, setFile] = useState<File>();
   const [name, setName] = useState(table ?? "");
   const [rows, setRows] = useState<number>();
-  const { plan, error, options, setOptions, setPlan } = useInspection(file, database, table);
+  const { plan, error, isMisencoded, options, setOptions, setPlan } = useInspection(file, database, table);
   const end = useRef(new AbortController());
   useEffect(() => () => end.current.abort(), []);
   const run = async () => {
@@ -66,6 +68,18 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
         ? <TextField label="Table name" value={name} required spellcheck={false} onChange={setName} />
         : null}
       {error === undefined ? null : <p role="alert">{error}</p>}
+      {isMisencoded || options.encoding !== undefined
+        ? (
+          <EncodingChoice
+            encoding={options.encoding}
+            onChange={(encoding) => {
+              // The plan and the earlier responses describe other text.
+              setPlan(undefined);
+              setOptions(encoding === undefined ? {} : { encoding });
+            }}
+          />
+        )
+        : null}
       {file !== undefined && plan === undefined && error === undefined
         ? <p class="quiet" role="status">Reading the file…</p>
         : null}
@@ -90,11 +104,11 @@ function sourceOf(file: File): FileSource {
 function useInspection(file: File | undefined, database: Database, table: string | undefined) {
   const [options, setOptions] = useState<ReadOptions>({});
   const [plan, setPlan] = useState<Inspection>();
-  const [error, setError] = useState<string>();
+  const [thrown, setThrown] = useState<unknown>();
   useEffect(() => {
     const end = new AbortController();
     const { signal } = end;
-    setError(undefined);
+    setThrown(undefined);
     if (Object.keys(options).length === 0) setPlan(undefined);
     if (file !== undefined) {
       const inspect = async () => {
@@ -103,10 +117,12 @@ function useInspection(file: File | undefined, database: Database, table: string
       };
       inspect().then(
         (found) => signal.aborted || setPlan(found),
-        (thrown) => signal.aborted || setError(withoutFlags(messageOf(thrown))),
+        (error) => signal.aborted || setThrown(error),
       );
     }
     return () => end.abort();
   }, [file, options]);
-  return { plan, error, options, setOptions, setPlan };
+  const error = thrown === undefined ? undefined : withoutFlags(messageOf(thrown));
+  const isMisencoded = thrown instanceof Error && thrown.cause instanceof EncodingError;
+  return { plan, error, isMisencoded, options, setOptions, setPlan };
 }

@@ -1,5 +1,4 @@
 import { nameColumns } from "../../tabular/csv_layout.ts";
-import { ENCODINGS } from "../../tabular/inspect_file.ts";
 import {
   CHOSEN,
   type ColumnPlan,
@@ -46,7 +45,6 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
         </fieldset>
       ))}
       {plan.notes.map((note) => <p key={note} class="quiet">{withoutFlags(note)}</p>)}
-      <EncodingChoice encoding={plan.layout.encoding} onResponse={onResponse} />
       <div class="import-columns">
         <table>
           <thead>
@@ -86,20 +84,5 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
         </table>
       </div>
     </>
-  );
-}
-
-/** Renders nothing for a Unicode file, whose encoding is unambiguous. */
-function EncodingChoice(
-  { encoding, onResponse }: { encoding: string } & Pick<ImportPlanProps, "onResponse">,
-) {
-  if (!ENCODINGS.some(({ value }) => value === encoding)) return null;
-  return (
-    <label class="field">
-      <span>Encoding (change it if characters look wrong)</span>
-      <select value={encoding} onChange={(event) => onResponse({ encoding: event.currentTarget.value })}>
-        {ENCODINGS.map(({ value, meaning }) => <option key={value} value={value}>{meaning}</option>)}
-      </select>
-    </label>
   );
 }

@@ -8,5 +8,7 @@ const OTHER_ADVICE = /; [^;"]*--(?:header|blank|decimal|format) [^;"]*$/;
 export function withoutFlags(text: string): string {
   return text.replace(TYPE_IN_PARENTHESES, "")
     .replace(USE_TYPE, (_, plain?: string, quoted?: string) => `choose the type ${plain ?? quoted}`)
+    .replace(/pass its --encoding, such as \S+$/, "choose its encoding")
+    .replace(/--encoding \S+; remove that option$/, "the chosen encoding; choose Unicode")
     .replace(OTHER_ADVICE, "");
 }

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock, EventSink } from "../../../core/base/ports.ts";
 import {
@@ -8,7 +7,7 @@ import {
   STRONG_LENGTH_MIN,
   warnAboutWeakSecrets,
 } from "../../common/secret_file.ts";
-import { isPipeOrDevice } from "../../common/special_files.ts";
+import { isPipeOrDevice, readOptionFile } from "../../common/special_files.ts";
 import { parseTokenFile, type TokenFile } from "../../common/token_file.ts";
 import { digestOf } from "./tokens.ts";
 
@@ -76,7 +75,7 @@ export class AdminTokenFile {
     const file = this.#path;
     try {
       if (isPipeOrDevice(file)) throw new Error("it is not a regular file");
-      const tokens = this.#parse(readFileSync(file, "utf8"));
+      const tokens = this.#parse(readOptionFile(file));
       this.#error = undefined;
       if (tokens.join("\n") === this.#tokens.join("\n")) return;
       this.#tokens = tokens;

@@ -1,5 +1,6 @@
 /** Opens the connection for a link: TCP, TLS if the URL has it, and an authenticated upgrade of the HTTP port. */
 import { Buffer } from "node:buffer";
+import { decodeFile } from "../../common/file_encoding.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { isClusterUrl } from "../../common/fleet_names.ts";
@@ -61,7 +62,7 @@ async function upgrade(
   const isSecure = url.protocol === "https:";
   const [hostname, port] = [url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || (isSecure ? 443 : 80))];
   const caCerts = isSecure && authorityFile !== undefined
-    ? [withoutByteOrderMarks(await Deno.readTextFile(authorityFile))]
+    ? [withoutByteOrderMarks(decodeFile(await Deno.readFile(authorityFile)))]
     : [];
   const late = new AbortController();
   let socket: ByteStream | undefined;

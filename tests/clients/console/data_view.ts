@@ -236,7 +236,7 @@ Deno.test({
       await page.see("Rows 1 to 1 of 1");
     });
 
-    await test.step("a file's encoding can be corrected before the import", async () => {
+    await test.step("a file that is not UTF-8 is imported once its encoding is chosen", async () => {
       const file = await Deno.makeTempFile({ suffix: ".csv" });
       try {
         const bytes = Array.from("name;count\nPlze\xf2;1\n", (letter) => letter.charCodeAt(0));
@@ -244,9 +244,9 @@ Deno.test({
         await showAllTables(page);
         await page.click("New table from a file");
         await page.choose(file);
-        await page.see("Plzeò");
+        await page.see("it is not UTF-8 text (line 2); save it as UTF-8, or choose its encoding");
         await page.fill("Table name", "town", "dialog");
-        await page.fill("Encoding (change it if characters look wrong)", "windows-1250", "dialog");
+        await page.fill("Encoding", "windows-1250", "dialog");
         await page.see("Plzeň");
         await page.click("Import 1 row");
         await page.see("Added 1 row to town");

@@ -1,5 +1,6 @@
 import { messageOf } from "../../../../core/base/thrown.ts";
 import { StatementScanner, type StatementText } from "../../../../core/sql_text/statements.ts";
+import type { EncodingOption } from "../../../common/file_encoding.ts";
 import { decodeScript } from "./decode_script.ts";
 import { adviceFor, dotLineOf, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts";
 
@@ -7,12 +8,14 @@ import { adviceFor, dotLineOf, ORIGIN_CHARACTERS_MAX } from "./script_origin.ts"
 export class ScriptReader {
   readonly #name: string;
   readonly #bytes: AsyncIterable<Uint8Array>;
+  readonly #option: EncodingOption;
   #beginning = "";
 
   /** @param name the file name for error messages */
-  constructor(name: string, bytes: AsyncIterable<Uint8Array>) {
+  constructor(name: string, bytes: AsyncIterable<Uint8Array>, option: EncodingOption) {
     this.#name = name;
     this.#bytes = bytes;
+    this.#option = option;
   }
 
   /** After each chunk of input, yields the statements that are now complete. */
@@ -29,7 +32,7 @@ export class ScriptReader {
 
   async *#texts(): AsyncGenerator<string> {
     try {
-      yield* decodeScript(this.#bytes);
+      yield* decodeScript(this.#bytes, this.#option);
     } catch (cause) {
       throw new Error(`Cannot load ${this.#name}: ${messageOf(cause)}`, { cause });
     }

@@ -5,7 +5,7 @@ import {
   type ImportResult,
   importRows,
 } from "../../../tabular/import_rows.ts";
-import { encodingOf } from "../../../tabular/file_text.ts";
+import { type EncodingOption, previewText } from "../../../common/file_encoding.ts";
 import { inspectFile, type RowObserver } from "../../../tabular/inspect_file.ts";
 import { storedForm } from "../../../tabular/row_encoder.ts";
 import { readTable } from "../../../tabular/target_table.ts";
@@ -57,9 +57,9 @@ const SQL_START =
  * Whether a file contains rows rather than SQL.
  * @param header the file's first bytes
  */
-export function isTableFile(name: string, header: Uint8Array): boolean {
+export function isTableFile(name: string, header: Uint8Array, option?: EncodingOption): boolean {
   if (EXTENSION.test(name)) return true;
-  const start = new TextDecoder(encodingOf(header)).decode(header).trimStart();
+  const start = previewText(header, option).trimStart();
   return /^[[{]/.test(start) || (EITHER.test(name) && !SQL_START.test(start) && !start.startsWith("SQLite "));
 }
 
@@ -92,11 +92,7 @@ export async function loadTable(
       inspection = await inspect(file, options, draft, context);
     }
     if (!isQuiet) context.output.stderr(describePlan(inspection, context.output.columns));
-    report(context.output, [
-      ...inspection.notes,
-      ...encodingAdvice(inspection, read),
-      ...headerAdvice(inspection),
-    ]);
+    report(context.output, [...inspection.notes, ...headerAdvice(inspection)]);
     // Choose the writer again, because another client may have created tables during the inspection.
     const write = await localWriter?.(file.bytes ?? 0);
     using bar = new ProgressBar(context.output, "writing", file.bytes);
@@ -130,16 +126,6 @@ async function inspect(
 ): Promise<Inspection> {
   using bar = new ProgressBar(output, "reading", file.bytes);
   return await inspectFile(file, read, { signal, observer, onBytes: (bytes) => bar.update(bytes) });
-}
-
-/**
- * Returns advice on what to do if the guessed encoding was wrong. It is shown after the rows have been
- * written.
- */
-export function encodingAdvice({ layout }: Pick<Inspection, "layout">, read: ReadOptions): string[] {
-  return layout.encoding !== "windows-1252" || read.encoding !== undefined ? [] : [
-    "if characters look wrong, load the file again with --replace and its --encoding, such as windows-1250",
-  ];
 }
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { latin1, memoryFile, utf16 } from "../../../../tests/support/memory_file.ts";
+import { memoryFile, utf16 } from "../../../../tests/support/memory_file.ts";
 import { inspectFile } from "../../../tabular/inspect_file.ts";
-import { encodingAdvice, headerAdvice, isTableFile } from "./load_table.ts";
+import { headerAdvice, isTableFile } from "./load_table.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -27,13 +27,6 @@ Deno.test("isTableFile() distinguishes rows from SQL in a .txt file", () => {
 Deno.test("isTableFile() accepts workbook extensions", () => {
   for (const name of ["a.xlsx", "a.xls", "a.ods"]) assert.equal(isTableFile(name, bytes("PK\x03\x04")), true);
   assert.equal(isTableFile("a.zip", bytes("PK\x03\x04")), false);
-});
-
-Deno.test("encodingAdvice() explains how to correct a guessed encoding", async () => {
-  const guessed = await inspectFile(memoryFile(latin1("city;n\nGda\xf1sk;1\n")));
-  assert.match(encodingAdvice(guessed, {})[0] ?? "", /--replace and its --encoding, such as windows-1250$/);
-  assert.deepEqual(encodingAdvice(guessed, { encoding: "windows-1252" }), []);
-  assert.deepEqual(encodingAdvice(await inspectFile(memoryFile("city;n\nGdańsk;1\n")), {}), []);
 });
 
 Deno.test("headerAdvice() reports a header that could also be data", async () => {

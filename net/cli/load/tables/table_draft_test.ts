@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { messageOf } from "../../../../core/base/thrown.ts";
-import { latin1, memoryFile } from "../../../../tests/support/memory_file.ts";
+import { memoryFile } from "../../../../tests/support/memory_file.ts";
 import { sized } from "../../../../tests/support/rotation.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import type { SqlStatement } from "../../../client/mod.ts";
@@ -108,7 +108,7 @@ Deno.test("a draft is either discarded or equal to the result of a second pass",
       ...OPTIONS.filter(() => random.chance(0.15)),
     );
     try {
-      if (await isKept(random.chance(0.2) ? latin1(text) : text, options)) kept++;
+      if (await isKept(text, options)) kept++;
     } catch (cause) {
       throw new Error(`Seed ${seed} failed`, { cause });
     }
@@ -131,10 +131,6 @@ Deno.test("a draft with an uneven row is kept only if an option decides what hap
   const text = `${repeated("1")}Bob\n`;
   strictEqual(await isKept(text), false);
   for (const uneven of ["fit", "skip"] as const) ok(await isKept(text, { uneven }), uneven);
-});
-
-Deno.test("a draft starts again if the last row reveals another encoding", async () => {
-  ok(await isKept(latin1(`${repeated("1")}Zoë,2\n`)));
 });
 
 Deno.test("a draft stores short numbers as SQLite parses them", async () => {

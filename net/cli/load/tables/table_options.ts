@@ -1,6 +1,7 @@
 /** The options for reading CSV and JSON files, shared by `walraft load` and the shell's `.import`. */
 import type { ColumnType, ReadOptions } from "../../../tabular/tabular_types.ts";
 import { shellQuote } from "../../backup/shell_word.ts";
+import { checkEncoding, ENCODING } from "../../options/encoding_option.ts";
 import type { OptionSpec, OptionValues } from "../../../options/option_spec.ts";
 import { UsageError } from "../../../common/usage_error.ts";
 
@@ -22,13 +23,7 @@ export const READ_OPTIONS = [
     defaultText: "auto-detected from comma, semicolon, tab and |",
     help: "CSV delimiter; use tab for a tab, or none for a single column",
   },
-  {
-    kind: "text",
-    name: "encoding",
-    value: "NAME",
-    defaultText: "auto-detected",
-    help: "character encoding, such as windows-1252",
-  },
+  ENCODING,
   {
     kind: "text",
     name: "header",
@@ -142,20 +137,6 @@ export function toReadOptions(given: OptionValues<typeof READ_OPTIONS>): ReadOpt
   return Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),
   ) as ReadOptions;
-}
-
-function checkEncoding(name: string | undefined): void {
-  if (name === undefined) return;
-  try {
-    new TextDecoder(name);
-  } catch (cause) {
-    throw new UsageError(
-      `Cannot use "${name}" for --encoding: specify an encoding such as utf-8, windows-1252 or utf-16le`,
-      {
-        cause,
-      },
-    );
-  }
 }
 
 function readType(text: string): [string, ColumnType] {

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { decodeFile } from "../../../common/file_encoding.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
 import { causeOf } from "../../../../core/base/thrown.ts";
@@ -39,5 +40,5 @@ async function readText(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
     if (bytes > LIMITS.jwksBytesMax) throw new Error(`the key set exceeds ${LIMITS.jwksBytesMax} bytes`);
     chunks.push(chunk);
   }
-  return new TextDecoder().decode(Buffer.concat(chunks));
+  return decodeFile(Buffer.concat(chunks));
 }

@@ -39,21 +39,12 @@ import type {
   MountStatus,
 } from "../service/mounts.ts";
 
-/**
- * The method names for a write. They share one handler. Each later name exists so that an
- * older leader, which does not know the name, rejects the write instead of running it incorrectly.
- */
+/** The method names for a write. Remove after 0.14 all but the first, because only 0.13.0 sends them. */
 export const WRITE_METHODS = [
   "write",
-  // Uses a protocol-specific response format or carries client state. Version 0.1 would execute the write
-  // differently or never respond.
   "write_for_protocol",
-  // Runs a batch with foreign keys off and then checks for violations, which version 0.1 would skip, or uses
-  // a response format that would crash the SQLite instance in version 0.1.
   "write_since_0_2",
-  // Is a dry run, which versions before 0.3 would commit.
   "write_since_0_3",
-  // Has `mustExist`, which older nodes would ignore.
   "write_existing",
 ] as const;
 
@@ -70,36 +61,32 @@ export interface GroupMethods extends WriteMethods {
     request: { name: string; mustBeNew: boolean };
     response: { index: LogIndex; created: boolean };
   };
-  /** If `expectedId` is set, only the database with that id is dropped. Older leaders ignore the field. */
+  /** If `expectedId` is set, only the database with that id is dropped. */
   drop_database: { request: { name: string; expectedId?: DatabaseId }; response: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; response: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; response: LogIndex };
-  /**
-   * `isUndone` marks a database that was replaced in a rollback and kept under a new name. Older leaders
-   * ignore the field.
-   */
+  /** `isUndone` marks a database that was replaced in a rollback and kept under a new name. */
   import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; response: LogIndex };
   /**
-   * Like `import_finish`, but fails if the existing database changed after index `since`. It is a separate
-   * method because older nodes would ignore `since`.
+   * Like `import_finish`, but fails if the existing database changed after index `since`.
    */
   import_finish_unchanged: {
     request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
     response: LogIndex;
   };
   import_abort: { request: { databaseId: DatabaseId }; response: LogIndex };
-  /** Creates a branch. Returns null and changes nothing if some node might be too old to read a branch entry. */
+  /** Remove after 0.14 the response `null`, with which 0.13.0 asks for a restore while a node is down. */
   branch: { request: BranchRequest; response: RestoreAsOfResponse | null };
-  /** Creates a database from a template. It is a separate method because older nodes would ignore `isTemplate`. */
+  /** Creates a database from a template. */
   copy_template: { request: BranchRequest; response: RestoreAsOfResponse | null };
-  /** Like `copy_template`, but older nodes would ignore `firstUse`. */
+  /** Like `copy_template`, for a database that its first use creates. */
   copy_on_first_use: { request: FirstUseRequest; response: RestoreAsOfResponse | null };
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
-  /** Goes to the node that issued the ID. Nodes older than version 0.9 issue none. */
+  /** Goes to the node that issued the ID. */
   backup_failure: { request: { database: string; id: string }; response: BackupFailure | null };
   /** Returns the node's free disk space, or null if it is unknown. */
   free_bytes: { request: Record<string, never>; response: number | null };
-  /** Returns the node's fitness to lead and its Unix time. Nodes older than version 0.6 lack this method. */
+  /** Returns the node's fitness to lead and its Unix time. */
   health: { request: Record<string, never>; response: { fitness: Fitness; wallMs: Milliseconds } };
   /** Fails if `rollback` would fail now. */
   rollback_check: { request: RollbackNames; response: null };
@@ -113,18 +100,14 @@ export interface GroupMethods extends WriteMethods {
   remove_member: { request: { id: NodeId }; response: null };
   change_member: { request: MemberChange & { id: NodeId }; response: null };
   transfer: { request: { to?: NodeId }; response: { leaderId: NodeId } };
-  /** Returns the start of the new range. Nodes older than version 0.7 lack this method. */
+  /** Returns the start of the new range. */
   begin_index_range: { request: Record<string, never>; response: LogIndex };
   /** Also updates the weight and failure domain if the request includes them. */
   set_addresses: { request: NewMember & { id: NodeId }; response: null };
-  /**
-   * Sends the caller's address to a node whose protocol version is below 4. The leader also uses this method
-   * to send a membership update (`news`) to a spare.
-   */
-  introduce: { request: { id: NodeId; raftAddress: string; news?: MembershipUpdate }; response: null };
+  /** Sends the membership from the leader to a spare. Remove after 0.14 the `raftAddress`, which only 0.13.0 reads. */
+  introduce: { request: { raftAddress: string; news: MembershipUpdate }; response: null };
   /** Sent by spares, which have no usable data of their own, and by nodes without executors. */
   query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; response: QueryResponse };
-  /** Nodes older than version 0.3 ignore the range and return all databases. */
   list_databases: { request: NameRange; response: DatabaseDescription[] };
   describe_database: { request: { name: string }; response: DatabaseDescription };
   /** Returns whether a node still belongs to the cluster. Only the leader can respond. */
@@ -148,21 +131,18 @@ export interface GroupMethods extends WriteMethods {
    * to use.
    */
   archive: { request: ArchiveReport; response: ArchiveResponse };
-  /** Nodes older than version 0.7 lack this method and the other fleet methods. */
   fleet_report: { request: Record<string, never>; response: FleetReport };
   fleet_step: {
     request: { step: FleetStep; request: FleetSteps[FleetStep]["request"] };
     response: FleetSteps[FleetStep]["response"];
   };
-  /** Carries the steps that version 0.7 lacks, so that such a leader rejects them. */
+  /** Remove after 0.14: only 0.13.0 sends this other name for `fleet_step`. */
   fleet_step_since_0_8: GroupMethods["fleet_step"];
   fleet_view: { request: Record<string, never>; response: FleetView | null };
   /** Returns null if the owner changed during the call. */
   fleet_locate: { request: { name: string }; response: Location | null };
   fleet_moved: { request: NameRange; response: string[] };
-  /** Nodes older than version 0.9 lack this method. */
   fleet_describe_moved: { request: NameRange; response: MovedName[] };
-  /** Nodes older than version 0.9 lack the mount methods and `clear_mark`. */
   mount_acquire: { request: MountRequest; response: MountLease };
   mount_renew: { request: { owner: string; report?: MountReport }; response: null };
   mount_release: { request: { owner: string }; response: null };
@@ -170,15 +150,17 @@ export interface GroupMethods extends WriteMethods {
   mount_read: { request: MountRead; response: Uint8Array };
   mount_commit: { request: MountCommitPart; response: number };
   mount_list: { request: Record<string, never>; response: MountStatus[] };
-  /** Version 0.9 lacks these two. It would ignore the `directory` of a `mount_acquire`. */
   mount_acquire_directory: { request: MountRequest; response: MountLease };
   mount_record: { request: { owner: string; record: MountRecord }; response: null };
-  /** Version 0.10 lacks this one. */
   mount_access: {
     request: { owner: string; database: string; access?: FileAccess };
     response: FileAccess | null;
   };
   clear_mark: { request: { name: string }; response: boolean };
+  /** See `NodeService.allowNewFormats`. */
+  allow_new_formats: { request: { label: string }; response: null };
+  /** Raises the version of the called node's data directory. See `FormatGate`. */
+  raise_format: { request: { version: number }; response: null };
   snapshot_begin: { request: SnapshotRequest; response: SnapshotOffer };
   snapshot_pages: { request: SnapshotPagesRequest; response: SnapshotPages };
   snapshot_end: { request: { sessionId: number }; response: null };

@@ -31,7 +31,7 @@ export interface GroupContext extends GroupFiles {
   readonly random: Random;
   readonly events: EventSink;
   /** The peer connections. The node opens them and serves the calls that arrive on them. */
-  readonly transport: Pick<Transport, "send" | "reached" | "hasOtherSecret" | "roundTripMs" | "introduced">;
+  readonly transport: Pick<Transport, "send" | "reached" | "hasOtherSecret" | "roundTripMs">;
   readonly calls: GroupCalls;
   readonly pool: SqlPool;
   readonly tickMs: Milliseconds;

@@ -41,7 +41,7 @@ Deno.test("readNodeIdentity() rejects corrupt files and newer formats", () => {
   for (
     const change of [{ nodeId: 0 }, { nodeId: "3" }, { state: "leader" }, { peers: [{ id: "1" }] }, {
       clusterId: 1,
-    }]
+    }, { formatVersion: 0 }, { peerVersions: { 1: "15" } }]
   ) {
     put(disk, JSON.stringify({ ...intact, ...change }));
     assert.throws(() => readNodeIdentity(disk), DamageError);
@@ -50,24 +50,20 @@ Deno.test("readNodeIdentity() rejects corrupt files and newer formats", () => {
     put(disk, text);
     assert.throws(() => readNodeIdentity(disk), DamageError);
   }
-  put(disk, JSON.stringify({ ...intact, formatVersion: 5 }));
+  put(disk, JSON.stringify({ ...intact, formatVersion: 6 }));
   assert.throws(() => readNodeIdentity(disk), UnknownFormatError);
 });
 
-Deno.test("node.json has a newer format version only while the directory uses newer features", async () => {
+Deno.test("every version of node.json opens, and is written as one that the last release reads unless it was raised", async () => {
   const disk = new SimDisk({ seed: 3 });
-  const formatVersion = () =>
-    JSON.parse(new TextDecoder().decode(disk.contentOf(NODE_IDENTITY_PATH))).formatVersion;
-  await writeNodeIdentity(disk, { ...IDENTITY, hasOwnTables: true });
-  assert.equal(formatVersion(), 2);
-  assert.deepEqual(readNodeIdentity(disk), { ...IDENTITY, hasOwnTables: true });
-  for (const marks of [{ hasNewEntries: true }, { hasNewEntries: true, hasOwnTables: true }]) {
-    await writeNodeIdentity(disk, { ...IDENTITY, ...marks });
-    assert.equal(formatVersion(), 3);
-    assert.deepEqual(readNodeIdentity(disk), { ...IDENTITY, ...marks });
+  const { birthId: joinToken, ...stored } = IDENTITY;
+  for (const [formatVersion, written] of [[1, 4], [2, 4], [3, 4], [4, 4], [5, 5]]) {
+    put(disk, JSON.stringify({ formatVersion, hasOwnTables: true, ...stored, joinToken }));
+    const identity = readNodeIdentity(disk)!;
+    assert.deepEqual(identity, { ...IDENTITY, ...written === 5 && { formatVersion } });
+    await writeNodeIdentity(disk, identity);
+    assert.equal(JSON.parse(new TextDecoder().decode(disk.contentOf(NODE_IDENTITY_PATH))).formatVersion, written);
   }
-  await writeNodeIdentity(disk, { ...IDENTITY, hasOwnTables: false, hasNewEntries: false });
-  assert.equal(formatVersion(), 1);
 });
 
 Deno.test("clusterIdBytes() reads 32 hexadecimal digits", () => {

@@ -256,11 +256,12 @@ Deno.test("another cluster's archive indexes do not count as proof that the arch
 Deno.test("a branch of the current state never comes from the archive, even when it falls back to a restore", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader } = archiving;
-  const { reads, featureGate } = leader.member.group;
+  const { reads } = leader.member.group;
   await archiving.write(TABLE);
   await archiving.settle();
   await archiving.write(addRows(1));
-  Object.defineProperty(featureGate, "areReadByAll", { value: false });
+  // Remove after 0.14: this is how 0.13.0 responds while a node is down.
+  leader.member.handlers.branch = () => Promise.resolve(null);
   const late = Promise.withResolvers<void>();
   const copied = reads.copied.bind(reads);
   reads.copied = () => {

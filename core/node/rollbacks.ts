@@ -38,18 +38,11 @@ async function swap(
   { target, keepAs, timeoutMs }: RollbackOptions,
   commit: Commit,
 ): Promise<RollbackResponse> {
-  const explain = (error: unknown): never => explainOlderLeader(error, name);
   if ("database" in target) {
     const request = { name, keepAs, to: target.database };
-    return await commit({ method: "rollback", request }, {}).catch(explain);
+    return await commit({ method: "rollback", request }, {});
   }
-  await calls.atLeader("rollback_check", { name, keepAs }, clock.nowMs() + timeoutMs).catch(explain);
+  await calls.atLeader("rollback_check", { name, keepAs }, clock.nowMs() + timeoutMs);
   return await past.restore(name, { asOf: target, replace: true, timeoutMs }, commit, { keepAs });
 }
 
-function explainOlderLeader(error: unknown, name: string): never {
-  if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
-  const message =
-    `Cannot roll back ${name}: the leader runs an older version of walraft without rollbacks; upgrade that node`;
-  throw new NodeError("statement_refused", message, error.details, { cause: error });
-}

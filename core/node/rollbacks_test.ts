@@ -274,7 +274,7 @@ Deno.test("recovery keeps both databases of a rollback", async () => {
   await cluster.boot(2);
   deepStrictEqual(await cluster.contents(2), AFTER);
   await cluster.stop(2);
-  deepStrictEqual([cluster.files(2), cluster.isMarked(2)], [["main.db", "undone.db"], false]);
+  deepStrictEqual(cluster.files(2), ["main.db", "undone.db"]);
 });
 
 Deno.test("timers run in the database that has the name, not in the rolled-back one", async () => {

@@ -12,6 +12,13 @@ export interface Cluster {
   isReady(): boolean;
   /** Whether every node that could run a statement supports the feature. */
   supports(feature: PeerFeature): boolean;
+  /**
+   * Call this before storing anything that the last release would misread or ignore. Once it resolves, the upgrade
+   * can no longer be abandoned. A node that is down is no obstacle if it last ran this release.
+   * @param label a noun phrase for the error, such as "Converting compatibility settings"
+   * @throws NodeError naming a node that may still run the last release
+   */
+  allowNewFormats(label: string): Promise<void>;
   /** Returns the client addresses (`HOST:PORT`) of the current members, from local state. */
   httpAddresses(): readonly string[];
   /** Returns this node's weight and failure domain, from local state. */

@@ -14,7 +14,7 @@ import { enginesOf } from "./wasm/load_engine.ts";
 async function check(engine: EngineName, ...made: string[]): Promise<CheckedFile> {
   const database = await SqlDatabase.open();
   database.execute("CREATE TABLE t(a)");
-  database.run({ ...job("INSERT INTO t VALUES (1)"), idempotencyKey: "k", keyTable: "hidden" });
+  database.run({ ...job("INSERT INTO t VALUES (1)"), idempotencyKey: "k" });
   return await checkFile(engine, database.pages.toFile(database.pages.tip), made);
 }
 

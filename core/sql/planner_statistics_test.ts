@@ -37,7 +37,7 @@ for (const engine of ENGINE_NAMES) {
           `${numbers(20)} INSERT INTO sale SELECT 1, i, '' FROM n`,
           "ANALYZE",
           `${numbers(3_000)} INSERT INTO sale SELECT i / 5, 'done', '' FROM n`,
-        ], { idempotencyKey: "first", keyTable: "hidden" });
+        ], { idempotencyKey: "first" });
         database.execute(sql, [], { isDry: true });
         match(String(await database.rows(PLAN)), /by_status/, sql);
         run(database, sql);

@@ -14,10 +14,9 @@ import { PEER_TIMING } from "./timing.ts";
 import { Traffic } from "./traffic.ts";
 
 interface CallOnceOptions {
-  /** `secrets`, `tls` and `allowOldMembers` have the same meaning as in `TcpTransportOptions`. */
+  /** `secrets` and `tls` have the same meaning as in `TcpTransportOptions`. */
   readonly secrets?: readonly string[];
   readonly tls?: MemberTls | undefined;
-  readonly allowOldMembers?: boolean;
   /** The total time allowed for connecting, the handshake and the call. */
   readonly timeoutMs: Milliseconds;
   /** Defaults to the system clock. */
@@ -67,7 +66,7 @@ export async function callOnce(
 
 async function open(
   address: string,
-  { secrets = [], tls, allowOldMembers = false, timeoutMs }: CallOnceOptions,
+  { secrets = [], tls, timeoutMs }: CallOnceOptions,
   clock: Clock,
 ): Promise<Opened> {
   const late = new AbortController();
@@ -80,7 +79,6 @@ async function open(
       channel: "join",
       secrets,
       tls,
-      allowOldMembers,
       clock,
       timing: PEER_TIMING,
       signal: late.signal,

@@ -18,8 +18,6 @@ interface CallServerOptions {
    * its pending calls as lost.
    */
   readonly onOverflow: () => void;
-  /** The connection's protocol version. */
-  readonly version: number;
   readonly callsMax: number;
   readonly servedBytesMax: number;
 }
@@ -42,13 +40,13 @@ export class CallServer {
   onFrame(frame: Frame): void {
     if (this.#hasEnded) return;
     const request = decodeRequest(frame);
-    const { callsMax, servedBytesMax, version } = this.#options;
+    const { callsMax, servedBytesMax } = this.#options;
     const bytes = request.body.byteLength;
     const count = this.#running.size;
     if (count >= callsMax || (count > 0 && this.#bytes + bytes > servedBytesMax)) {
       const message =
         `Cannot serve ${request.method}: ${count} calls totaling ${this.#bytes} bytes are in progress; try again later`;
-      this.#send(encodeFailure(request.id, { code: "queue_full", message, details: {} }, version));
+      this.#send(encodeFailure(request.id, { code: "queue_full", message, details: {} }));
       return;
     }
     this.#running.add(request);
@@ -63,25 +61,23 @@ export class CallServer {
   /** Stops serving, and lets the caller distinguish the calls that may have run from those that have not. */
   end(): void {
     this.#hasEnded = true;
-    const { version } = this.#options;
     for (const { id, method } of this.#running) {
       const message = `The response to call ${method} was lost: the node stopped while serving it`;
-      this.#send(encodeFailure(id, { code: "commit_unknown", message, details: {} }, version));
+      this.#send(encodeFailure(id, { code: "commit_unknown", message, details: {} }));
     }
     const goodbye = { code: "stopping", message: "The node is stopping", details: {} } as const;
-    this.#send(encodeFailure(GOODBYE_ID, goodbye, version));
+    this.#send(encodeFailure(GOODBYE_ID, goodbye));
   }
 
   async #serve({ id, method, body }: CallRequest): Promise<EncodedFrame> {
-    const { version } = this.#options;
     let response: Uint8Array;
     try {
       response = await this.#options.serve(method, body);
     } catch (error) {
-      return encodeFailure(id, toErrorRecord(error), version);
+      return encodeFailure(id, toErrorRecord(error));
     }
     if (response.byteLength > CALL_BODY_BYTES_MAX) {
-      return encodeFailure(id, responseTooLarge(method, response.byteLength), version);
+      return encodeFailure(id, responseTooLarge(method, response.byteLength));
     }
     return encodeResponse(id, response);
   }

@@ -11,7 +11,6 @@ function newServer(serve: (method: string, body: Uint8Array) => Promise<Uint8Arr
   const responses: CallOutcome[] = [];
   const state = { overflows: 0, accepts: true };
   const server = new CallServer({
-    version: 8,
     serve,
     send: (frame) => {
       if (state.accepts) {

@@ -20,8 +20,6 @@ export interface TransportContext {
   readonly secrets: readonly string[];
   /** See `TcpTransportOptions`. */
   readonly tls: MemberTls | undefined;
-  /** Whether to accept older nodes that cannot encrypt traffic, even though a secret is set. */
-  readonly allowOldMembers: boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;

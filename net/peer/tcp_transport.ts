@@ -36,8 +36,6 @@ export interface TcpTransportOptions {
    * peer may authenticate with either.
    */
   readonly tls?: MemberTls | undefined;
-  /** Whether to accept older nodes that cannot encrypt traffic, for use during a rolling upgrade. */
-  readonly allowOldMembers?: boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;
@@ -66,13 +64,13 @@ export class TcpTransport implements Transport {
 
   /** @throws NodeError bad_request if a secret is empty */
   constructor(options: TcpTransportOptions) {
-    const { identity = NO_IDENTITY, secrets = [], tls, allowOldMembers = false } = options;
+    const { identity = NO_IDENTITY, secrets = [], tls } = options;
     const { clock, random, events, serveBefore } = options;
     checkSecrets(secrets);
     const timing = { ...PEER_TIMING, ...options.timing };
     const bounds = { ...PEER_BOUNDS, ...options.bounds };
     const { traffic } = this;
-    const access = { identity, secrets, tls, allowOldMembers };
+    const access = { identity, secrets, tls };
     this.#context = {
       ...access,
       member: undefined,
@@ -149,10 +147,6 @@ export class TcpTransport implements Transport {
     this.#peers = new Map(peers.map(({ id, raftAddress }) => [id, raftAddress]));
     for (const id of before.keys()) if (!this.#peers.has(id)) this.#inbound.remove(id);
     this.#connect();
-  }
-
-  introduced(peer: PeerAddress): void {
-    this.#inbound.introduced(peer);
   }
 
   reached(): readonly PeerAddress[] {

@@ -121,7 +121,10 @@ Deno.test("version 1 is still written byte for byte", async () => {
   const golden = await readGolden();
   const disk = await write();
   assert.deepEqual(paths(disk), paths(golden));
-  for (const path of paths(disk)) assert.deepEqual(disk.contentOf(path), golden.contentOf(path), path);
+  for (const path of paths(disk)) {
+    const bytes = golden.contentOf(path);
+    assert.deepEqual(disk.contentOf(path), path === NODE_IDENTITY_PATH ? asWrittenNow(bytes) : bytes, path);
+  }
 });
 
 /** The identity of a node that was about to bootstrap a cluster with others. */
@@ -144,8 +147,31 @@ Deno.test("the saved state of a bootstrapping node matches its golden file", asy
   disk.putFile(NODE_IDENTITY_PATH, golden);
   assert.deepEqual(readNodeIdentity(disk), FOUNDING);
   await writeNodeIdentity(disk, FOUNDING);
+  assert.deepEqual(disk.contentOf(NODE_IDENTITY_PATH), asWrittenNow(golden));
+});
+
+Deno.test("the identity of a node that may store the formats of 0.14 matches its golden file", async () => {
+  const golden = await Deno.readFile(new URL("./v17/node.json", import.meta.url));
+  const identity: NodeIdentity = {
+    formatVersion: 5,
+    clusterId: CLUSTER_ID,
+    nodeId: 1,
+    state: "member",
+    peers: [{ id: 2, raftAddress: "127.0.0.1:7002" }],
+    peerVersions: { 2: 15 },
+  };
+  const disk = new SimDisk({ seed: 4 });
+  disk.putFile(NODE_IDENTITY_PATH, golden);
+  assert.deepEqual(readNodeIdentity(disk), identity);
+  await writeNodeIdentity(disk, identity);
   assert.deepEqual(disk.contentOf(NODE_IDENTITY_PATH), golden);
 });
+
+/** Version 4 of `node.json` has the fields of version 1. */
+function asWrittenNow(identity: Uint8Array): Uint8Array {
+  const text = new TextDecoder().decode(identity);
+  return new TextEncoder().encode(text.replace('"formatVersion": 1', '"formatVersion": 4'));
+}
 
 if (import.meta.main && Deno.args.includes("--update")) {
   const disk = await write();

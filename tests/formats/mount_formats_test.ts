@@ -51,7 +51,7 @@ async function exchange(
 ) {
   const peerCalls: string[] = [];
   const atLeader = (name: string, fields: never, timeoutMs: number): unknown => {
-    peerCalls.push(`${name} ${encodeRequest(fields, timeoutMs, true).toHex()}`);
+    peerCalls.push(`${name} ${encodeRequest(fields, timeoutMs).toHex()}`);
     return result ?? (CALLS[method] ?? DIRECTORY_CALLS[method] ?? ACCESS_CALLS[method])![1];
   };
   const calls = mountCalls(

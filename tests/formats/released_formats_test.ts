@@ -30,6 +30,8 @@ Deno.test("released golden files are unchanged, except for appended frames", asy
       for (const [path, bytes] of released) {
         if (known.has(path)) continue;
         known.add(path);
+        // Only the last release shares a cluster with this one, so the frames of earlier protocols may go.
+        if (path.includes("/wire_") && !present.has(path)) continue;
         const now = present.get(path) ?? "missing";
         strictEqual(path.endsWith(".hex") ? now.slice(0, bytes.length) : now, bytes, path);
       }

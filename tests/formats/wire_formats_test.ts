@@ -113,7 +113,8 @@ const OPENING: readonly Golden[] = [
 
 const to = { from: 1, to: 2, term: 7 };
 const data = new Uint8Array([0xde, 0xad, 0xbe, 0xef]);
-const messagesWith = (leaseMs: number): readonly Message[] => [
+const leaseMs = 200;
+const MESSAGES: readonly Message[] = [
   {
     ...to,
     kind: "append",
@@ -147,34 +148,11 @@ const CALLS: readonly Golden[] = [
     decodeResponse,
   ),
   golden(
-    "failure",
-    {
-      id: 300,
-      kind: "failure",
-      error: { code: "no_quorum", message: "Cannot commit", details: {} },
-    } as const,
-    ({ id, error }) => encodeFailure(id, error, 1),
-    decodeResponse,
-  ),
-  golden(
-    "failure_with_details",
-    {
-      id: 300,
-      kind: "failure",
-      error: {
-        code: "constraint_failed",
-        message: "Cannot insert",
-        details: {
-          field: "statements[2]",
-          limit: { name: "rows", value: 9 },
-          sqlite_code: 1555,
-          statement_index: 2,
-          leader: "host:1",
-        },
-      },
-    } as const,
-    ({ id, error }) => encodeFailure(id, error, 7),
-    decodeResponse,
+    "raise_format",
+    { timeoutMs: 250, request: { version: 5 }, hasOptions: true },
+    ({ request, timeoutMs }) =>
+      encodeRequest({ id: 306, method: "raise_format", body: encodeCall<"raise_format">(request, timeoutMs) }),
+    (frame) => decodeBody(decodeRequest(frame).body),
   ),
 ];
 
@@ -185,7 +163,7 @@ const DETAILED_FAILURE = golden(
     kind: "failure",
     error: { code: "procedure_failed", message: "Sold out", details: { thrown: { code: 7 }, printed: "é" } },
   } as const,
-  ({ id, error }) => encodeFailure(id, error, 8),
+  ({ id, error }) => encodeFailure(id, error),
   decodeResponse,
 );
 
@@ -196,7 +174,7 @@ const GOODBYE = golden(
     kind: "failure",
     error: { code: "stopping", message: "The node is stopping", details: {} },
   } as const,
-  ({ id, error }) => encodeFailure(id, error, 9),
+  ({ id, error }) => encodeFailure(id, error),
   decodeResponse,
 );
 
@@ -211,11 +189,10 @@ const COUNTED_FAILURE = golden(
       details: { counters: { changes: 0, rowid: "23" } },
     },
   } as const,
-  ({ id, error }) => encodeFailure(id, error, 8),
+  ({ id, error }) => encodeFailure(id, error),
   decodeResponse,
 );
 
-/** Since version 8, the response to `traffic` may have a `disk` field, which older nodes ignore. */
 const TRAFFIC = golden(
   "traffic",
   {
@@ -284,7 +261,6 @@ function decodeWithBody(frame: Frame): unknown {
   return "body" in response && { ...response, body: decodeBody(response.body) };
 }
 
-/** Since version 4, a hello includes the dialer's address. */
 const HELLO_WITH_ADDRESS = golden(
   "hello",
   {
@@ -316,17 +292,6 @@ const URGENT_HELLO = golden(
   encodeHello,
   decodeHello,
 );
-
-/** Version 1 does not support leases. */
-const messagesOf = (version: number): readonly Golden[] =>
-  messagesWith(version === 1 ? 0 : 200).map((message) =>
-    golden(
-      message.kind,
-      message,
-      (value) => encodeMessage(value, version),
-      (frame) => decodeMessage(frame, version),
-    )
-  );
 
 /**
  * Returns the first encrypted frame that one side sends. The frame is a ping, and its keys come from a fixed
@@ -387,7 +352,7 @@ const STEP = {
 const CALL_WITH_OPTIONS = golden(
   "statement_options",
   { timeoutMs: 250, request: STEP, hasOptions: true },
-  () => encodeRequest({ id: 304, method: "transaction", body: encodeCall<"transaction">(STEP, 250, true) }),
+  () => encodeRequest({ id: 304, method: "transaction", body: encodeCall<"transaction">(STEP, 250) }),
   (frame) => decodeBody(decodeRequest(frame).body),
 );
 
@@ -400,7 +365,7 @@ const DESCRIBED_MOVES = [
       encodeRequest({
         id: 305,
         method: "fleet_describe_moved",
-        body: encodeCall<"fleet_describe_moved">(request, timeoutMs, true),
+        body: encodeCall<"fleet_describe_moved">(request, timeoutMs),
       }),
     (frame) => decodeBody(decodeRequest(frame).body),
   ),
@@ -414,9 +379,7 @@ const DESCRIBED_MOVES = [
 
 const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v1/wire_opening.hex": OPENING,
-  "v1/wire_messages.hex": messagesOf(1),
-  "v1/wire_calls.hex": CALLS,
-  "v2/wire_messages.hex": messagesOf(2),
+  "v2/wire_messages.hex": MESSAGES.map((message) => golden(message.kind, message, encodeMessage, decodeMessage)),
   "v3/wire_sealed.hex": [sealedPing("dialler"), sealedPing("listener")],
   "v4/wire_opening.hex": [HELLO_WITH_ADDRESS],
   "v8/wire_counters.hex": [COUNTED_FAILURE],
@@ -428,6 +391,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v9/wire_calls.hex": [GOODBYE],
   "v9/wire_messages.hex": PATCH_MESSAGES,
   "v12/wire_calls.hex": [CALL_WITH_OPTIONS, ...DESCRIBED_MOVES],
+  "v15/wire_calls.hex": CALLS,
 };
 
 const urlOf = (file: string) => new URL(file, import.meta.url);
@@ -477,7 +441,6 @@ for (const [file, frames] of Object.entries(FILES)) {
 }
 
 Deno.test("wire: every frame kind has a golden frame", () => {
-  ok(SPOKEN_VERSIONS.min <= 1, "version 1 is no longer supported; its golden files can be removed");
   const kinds = new Set<number>();
   for (const file of Object.keys(FILES)) {
     for (const hex of readGolden(file).values()) {

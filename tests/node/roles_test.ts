@@ -1,7 +1,7 @@
 /** Tests each role in a full cluster: what its nodes replicate, what they serve, and how leadership moves. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { metric, NodeCluster } from "../support/node_cluster.ts";
-import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
+import { decodeResponse, encodeExactly, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { MemberChange } from "../../core/service/cluster.ts";
 
 const TABLE = "CREATE TABLE t (x)";
@@ -361,7 +361,9 @@ Deno.test("a new leader does not transfer leadership to a dead voter, even one w
 Deno.test("the cluster records the certificate that a new member presented, not the name that it claimed", async () => {
   const cluster = await NodeCluster.start(1);
   const newcomer = { raftAddress: "127.0.0.1:1", httpAddress: "127.0.0.1:2", certificateName: "said" };
-  const request = encodeRequest<"join">(newcomer, 5_000);
+  const request = encodeRequest<"join">({ ...newcomer, birthId: "ab" }, 5_000);
+  const callOnce = () => Promise.resolve(encodeExactly({ kind: "empty", self: { birthId: "ab" } }));
+  Object.assign(cluster.node(1).member.options, { callOnce });
   const joined = cluster.node(1).member.onCall({ id: 0, certificateName: "shown" }, "join", request);
   const { membership } = decodeResponse<"join">(await cluster.finish(joined));
   deepStrictEqual(membership.members.map(({ certificateName }) => certificateName), [undefined, "shown"]);

@@ -171,16 +171,11 @@ Deno.test("without space to spill, a transaction uses memory, and a larger one r
   await cluster.close();
 });
 
-Deno.test("an option or an older node limits the size of a transaction", async () => {
+Deno.test("an option limits the size of a transaction", async () => {
   const cluster = await start(2, { limits: { ...LIMITS, spilledTransactionBytesMax: 800 * KIB } });
   await rejects(cluster.execute(fill()), {
     code: "transaction_too_large",
     message: /819200.*--transaction-bytes/,
-  });
-  cluster.node(1).member.group.versions.recordContact(2, 7);
-  await rejects(cluster.execute(fill(1_000)), {
-    code: "transaction_too_large",
-    message: /node 2 runs an older/,
   });
   await cluster.execute(fill(400));
   ok(!cluster.events.some(({ name }) => name === "large_commit_begun"));

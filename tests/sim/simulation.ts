@@ -1,5 +1,6 @@
 import { parseFileName } from "../../core/archive/names.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
+import { PEER_VERSIONS } from "../../core/base/versions.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
 import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { Entry } from "../../core/raft/message.ts";
@@ -54,7 +55,6 @@ const SETTLED_MS: Milliseconds = 500;
 export type OnNote = (atMs: Milliseconds, what: string) => void;
 
 /** The last peer protocol version whose handshake does not include addresses. */
-const OLDER_VERSION = 3;
 const MEMBER_ID_MAX = 200;
 
 /**
@@ -132,7 +132,7 @@ class Simulation {
     if (plan.hasExecutorTrouble) cluster.executorTrouble = new SeededRandom(seed);
     if (plan.hasOlderMembers) {
       for (let id = 1; id <= MEMBER_ID_MAX; id++) {
-        if (random.chance(0.5)) cluster.network.versions.set(id, OLDER_VERSION);
+        if (random.chance(0.5)) cluster.network.versions.set(id, PEER_VERSIONS.min);
       }
     }
     cluster.onEvent = (slot, name, facts) => {

@@ -97,9 +97,4 @@ export class RollbackCluster extends NodeCluster {
   files(id: NodeId): string[] {
     return this.member(id).disk.list("db").filter((name) => name.endsWith(".db")).sort();
   }
-
-  /** Whether the data directory has the marker that makes older versions reject it. */
-  isMarked(id: NodeId): boolean {
-    return readNodeIdentity(this.member(id).disk)?.hasNewEntries === true;
-  }
 }

@@ -64,12 +64,10 @@ export class WriterFixture {
     quarantine: { admit: () => false, exonerate: () => {} },
     nextBatchNumber: () => ++this.#batchNumber,
     commits: this.commits,
-    versions: { keyTable: undefined, supports: () => true, rejection: () => undefined },
     events: { event: () => {} },
     largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
     systemTables: {
       rejection: () => undefined,
-      moduleRejection: () => undefined,
       add: () => Promise.resolve(),
       addFrom: () => Promise.resolve([]),
       keep: () => {},

@@ -9,11 +9,8 @@ export function isSlownessCode(code: unknown): boolean {
   return code === "statement_timeout" || code === "engine_failed";
 }
 
-/**
- * Converts the error of a mount's call to a `timeout` if a slow leader caused it. Before release 0.11, a leader returns
- * `not_found` if the call's write lock expires.
- */
+/** Converts the error of a mount's call to a `timeout` if a slow leader caused it. */
 export function asTimeoutIfSlow(error: NodeError): NodeError {
-  if (error.code !== "not_found" && !isSlownessCode(error.code)) return error;
+  if (!isSlownessCode(error.code)) return error;
   return new NodeError("timeout", `The leader was too slow; try again (${error.message})`);
 }

@@ -140,7 +140,8 @@ Deno.test("a node remembers a staged branch after its entry is compacted away", 
   cluster.holdCopies(1);
   const made = cluster.begin("main", "test");
   await cluster.churn("main", 0.9 * MIB);
-  ok(!cluster.node(2).member.group.featureGate.areInLog);
+  const { log, store } = cluster.node(2).member.group.options;
+  ok(log.firstIndex() > Math.max(...store.list().map(({ id }) => id)));
   await cluster.restart(2);
   cluster.releaseCopies(1);
   await cluster.finish(made);

@@ -102,19 +102,13 @@ Deno.test("an emptied cluster leaves, and its names become free", async () => {
   await rejects(fleet.move("gone", "a", "b"), /no member named b/);
 });
 
-Deno.test("a node of a fleet does not start without the option, and an older node receives no data", async () => {
+Deno.test("a node of a fleet does not start without the option", async () => {
   await using fleet = await FleetClusters.start({ a: 3 });
   const a = fleet.cluster("a");
   await fleet.advance(100);
-  match(new TextDecoder().decode(a.member(3).disk.contentOf("node.json")), /"formatVersion": 4/);
   a.tuningOf = () => ({ fleet: undefined as never });
   await rejects(a.restart(3), /start this node with the fleet's --fleet option/);
   a.tuningOf = () => ({});
-  a.network.versions.set(3, 9);
   await a.restart(3);
-  const { index } = await fleet.execute("a", "shop", "CREATE TABLE t (a)");
-  await fleet.advance(1_000);
-  strictEqual(a.node(3).member.group.options.log.lastIndex() < index, true);
-  a.network.upgradeAll();
   await fleet.ready("a");
 });

@@ -85,10 +85,8 @@ export class PeerHealth {
       const receivedMs = clock.nowMs();
       const errorMs = (receivedMs - sentMs) / 2;
       peer.report = { receivedMs, fitness, time: { offsetMs: wallMs - sentMs - errorMs, errorMs } };
-    } catch (error) {
-      // An older node lacks the method. It is worth a transfer only if the leader cannot accept writes.
-      const isOlder = error instanceof NodeError && error.code === "not_found";
-      peer.report = isOlder ? { receivedMs: clock.nowMs(), fitness: FITNESS.impaired } : undefined;
+    } catch {
+      peer.report = undefined;
     }
     peer.polledMs = clock.nowMs();
   }

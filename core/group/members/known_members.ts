@@ -1,6 +1,6 @@
 import type { LogIndex, NodeId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../base/ports.ts";
-import type { MemberVersions } from "./member_versions.ts";
+import type { FormatGate } from "./format_gate.ts";
 import { decodeMembership, isSpare, type MemberPreferences, type Membership } from "../../raft/membership.ts";
 import type { MembershipUpdate } from "../group_calls.ts";
 import type { GroupContext } from "../group_context.ts";
@@ -24,7 +24,7 @@ type KnownMembersDeps = KnownMembersOptions & Pick<GroupContext, "nodeId" | "eve
  */
 export class KnownMembers {
   readonly #options: KnownMembersDeps;
-  readonly #versions: MemberVersions;
+  readonly #formats: Pick<FormatGate, "setOthers">;
   /**
    * The nodes that stopped because a majority contradicted their logs. A node leaves this set when it
    * reconnects.
@@ -36,9 +36,9 @@ export class KnownMembers {
   /** The addresses at which nodes responded, if those differ from their addresses in the Raft log. */
   readonly #found = new Map<NodeId, { readonly raftAddress: string; readonly insteadOf: string }>();
 
-  constructor(options: KnownMembersDeps, versions: MemberVersions) {
+  constructor(options: KnownMembersDeps, formats: Pick<FormatGate, "setOthers">) {
     this.#options = options;
-    this.#versions = versions;
+    this.#formats = formats;
   }
 
   get current(): Membership {
@@ -113,7 +113,7 @@ export class KnownMembers {
   onChange(): void {
     const { others } = this;
     this.#options.onMembers(others, this.current);
-    this.#versions.setOthers(others.map(({ id }) => id));
+    this.#formats.setOthers(others.map(({ id }) => id));
     for (const listener of this.listeners) listener();
   }
 }

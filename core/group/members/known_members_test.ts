@@ -18,7 +18,7 @@ function start(membership = OLD) {
     events: { event: () => {} },
     onMembers: (others) => void peers.push(others.map(({ id }) => id)),
     raft,
-  }, new MemberVersions());
+  }, { setOthers: () => {} });
   const accept = (index: number, news: Membership) =>
     known.accept({ index, membership: encodeMembership(news) });
   return { raft, peers, known, accept };
@@ -61,17 +61,14 @@ Deno.test("KnownMembers uses the last known peers until the log contains a membe
   deepStrictEqual(peers, [[7], [1, 2]]);
 });
 
-for (const version of [3, 4]) {
-  Deno.test(`a node follows a leader that joined while it was down (protocol ${version})`, async () => {
+Deno.test("a node follows a leader that joined while it was down", async () => {
     const cluster = await NodeCluster.start(3);
     cluster.crash(3);
     await cluster.add(4);
     await cluster.until(() => metric(cluster.node(1), "voters") === 4);
     await cluster.finish(cluster.node(1).transferLeadership(4, 10_000));
-    cluster.network.versions.set(3, version);
     await cluster.boot(3);
     await cluster.until(() => cluster.node(3).isReady(), 50);
     strictEqual(cluster.leader?.id, 4);
     await cluster.close();
   });
-}

@@ -40,8 +40,6 @@ export class Leases {
   readonly term: Term;
   /** Whether the leases of earlier terms are known. */
   isLoaded: boolean;
-  /** Whether the cluster has ever granted a lease. */
-  wereUsed = false;
   readonly #deps: MountDeps;
   readonly #byDatabase = new Map<string, Lease>();
   readonly #all = new Set<Lease>();
@@ -97,7 +95,6 @@ export class Leases {
       await readRows<LeaseRow>(this.#deps, settings, selectLeases(this.#scopeOf(settings)), deadlineMs);
     // The previous leader may have renewed any of them just before the election, so each gets a full lease.
     for (const row of rows ?? []) this.#add(row);
-    this.wereUsed = rows !== undefined;
     this.isLoaded = true;
   }
 
@@ -122,7 +119,6 @@ export class Leases {
       this.remove(lease, "failed").catch(() => {});
       throw error;
     }
-    this.wereUsed = true;
     this.#deps.events.event("mount_started", { holder, databases: databasesOf(owner) });
     return lease;
   }

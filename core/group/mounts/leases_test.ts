@@ -133,7 +133,7 @@ Deno.test("restoring the settings keeps the current leases, and brings back no e
   await cluster.close();
 });
 
-Deno.test("a mount waits for an open transaction, and needs upgraded nodes and a database without scheduled work", async () => {
+Deno.test("a mount waits for an open transaction, and needs a database without scheduled work", async () => {
   const cluster = await NodeCluster.start(2);
   const node = cluster.node(1);
   await cluster.execute(TABLE, "free");
@@ -151,11 +151,6 @@ Deno.test("a mount waits for an open transaction, and needs upgraded nodes and a
   await cluster.finish(transaction.run(add, { format: "json", rowShape: "arrays", timeoutMs: CALL_MS }));
   await cluster.finish(Promise.all([transaction.commit(CALL_MS), waiting]));
   await cluster.execute("INSERT INTO t VALUES (1)", "free");
-  node.member.group.versions.recordContact(2, PEER_FEATURES.mounts.since - 1);
-  await rejects(acquire(cluster, "web1", "free"), {
-    code: "statement_refused",
-    message: /node 2 runs an older/,
-  });
   await cluster.close();
 });
 

@@ -12,7 +12,6 @@ export interface MountDeps
   readonly gate: Pick<ReadGate, "confirm">;
   readonly quotas: Pick<Quotas, "countWrite" | "requireWithinQuota">;
   readonly systemTables: Pick<SystemTableList, "addFrom" | "outsideCarryOver">;
-  readonly versions: Pick<MemberVersions, "rejection">;
   readonly writes: Pick<
     WritePath,
     "barrier" | "catalog" | "confirmTip" | "largeCommits" | "log" | "openPageWriter" | "run"

@@ -31,11 +31,6 @@ export class Records {
     });
   }
 
-  /** Whether any database had a record at the last read. */
-  get areInUse(): boolean {
-    return this.#rows.size > 0;
-  }
-
   /** Whether the database had a record at the last read. */
   has(name: string): boolean {
     return this.#rows.has(name);

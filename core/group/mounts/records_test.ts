@@ -142,7 +142,7 @@ Deno.test("a change to the settings just after a check has begun does not fail i
   await cluster.close();
 });
 
-Deno.test("an invalid record is rejected, and --files needs every node upgraded", async () => {
+Deno.test("an invalid record is rejected", async () => {
   const cluster = await NodeCluster.start(2);
   const large = { ...RECORD, excludes: ["x".repeat(LIMITS.mountRecordBytesMax)] };
   await rejects(visit(cluster, directoryRequest("web1", large)), /use fewer patterns/);
@@ -153,8 +153,6 @@ Deno.test("an invalid record is rejected, and --files needs every node upgraded"
       .then(({ mounts, owner }) => mounts.recordMount(owner, { ...RECORD, named: [] }, CALL_MS)),
     /started without one/,
   );
-  cluster.node(1).member.group.versions.recordContact(2, PEER_FEATURES.mount_records.since - 1);
-  await rejects(visit(cluster, directoryRequest("web1")), /node 2 runs an older.*no mounts with --files/);
   await visit(cluster, PLAIN);
   await cluster.close();
 });

@@ -25,7 +25,7 @@ function beginToOpen() {
   grow(COUNT, 1);
   const views = new SnapshotViews(store);
   const viewCount = () => [...store.visible(), ...store.gone].filter((each) => each.viewCount > 0).length;
-  return { store, clock, views, opening: views.open(clock, false), commit, create, grow, viewCount };
+  return { store, clock, views, opening: views.open(clock), commit, create, grow, viewCount };
 }
 
 Deno.test("SnapshotViews shows the state of the first turn even when opening takes several", async () => {

@@ -144,8 +144,7 @@ export class Uploads {
       if (typeof replacing === "object") {
         return await finish({ method: "rollback", request: { databaseId, name, ...replacing } });
       }
-      return await finish({ method: "import_finish_unchanged", request: { databaseId, since: replacing } })
-        .catch(explainOlderLeader);
+      return await finish({ method: "import_finish_unchanged", request: { databaseId, since: replacing } });
     } catch (error) {
       await calls.atLeader("import_abort", { databaseId }, deadline()).catch(() => {});
       throw error;
@@ -195,14 +194,6 @@ function oneAtATime(name: string): NodeError {
   );
 }
 
-/** Explains the `not_found` error of an older leader that does not support conditional replacement. */
-function explainOlderLeader(error: unknown): never {
-  if (!(error instanceof NodeError) || error.code !== "not_found") throw error;
-  const message =
-    "Cannot replace the database only if it is unchanged: the leader runs an older version of walraft that " +
-    "does not support this check; upgrade that node, or upload without the condition";
-  throw new NodeError("statement_refused", message, error.details, { cause: error });
-}
 
 async function writeChunks(
   file: DiskFile,

@@ -27,11 +27,7 @@ function resultOf({ fields }: WriteResponse): unknown {
  * list.
  */
 async function listed(cluster: NodeCluster): Promise<unknown[][]> {
-  const rows = await cluster.rows(1, "SELECT * FROM own_tables", { database: SETTINGS_DATABASE });
-  await cluster.until(() =>
-    cluster.members.every(({ disk }) => (readNodeIdentity(disk)?.hasOwnTables ?? false) === rows.length > 0)
-  );
-  return rows;
+  return await cluster.rows(1, "SELECT * FROM own_tables", { database: SETTINGS_DATABASE });
 }
 
 Deno.test("a database is listed before it gets its first module and until it loses its last", async () => {
@@ -95,37 +91,6 @@ Deno.test("the leader removes stale rows from the list", async () => {
   await cluster.close();
 });
 
-Deno.test("a deployment is rejected, naming the node, while some node may not support modules", async () => {
-  const cluster = await NodeCluster.start(3);
-  await cluster.finish(cluster.write(1, "CREATE TABLE t(a)"));
-  cluster.network.versions.set(3, 4);
-  await cluster.restart(3);
-  await cluster.until(() => cluster.node(3).isReady());
-  const rejected = (words: RegExp) =>
-    rejects(call(cluster, 2, "modules.deploy", SHOP), { code: "statement_refused", message: words });
-  await rejected(
-    /node 3 runs an older version of walraft, .* \(it uses peer protocol version 4, .* Upgrade it/,
-  );
-  deepStrictEqual(await cluster.rows(2, "SELECT name FROM sqlite_schema"), [["t"]]);
-
-  // The leader does not know the version of a node that has been down since the leader started.
-  cluster.network.versions.delete(3);
-  for (const id of [1, 2, 3]) cluster.crash(id);
-  for (const id of [1, 2]) await cluster.boot(id);
-  await cluster.until(() => cluster.node(1).isReady());
-  await rejected(/node 3 may run an older version .* Start it, or remove it/);
-  await cluster.boot(3);
-  await cluster.until(() => cluster.node(3).isReady());
-  await call(cluster, 2, "modules.deploy", SHOP);
-
-  // Once modules exist, a node with an older version could not start.
-  for (const id of [1, 2, 3]) cluster.crash(id);
-  for (const id of [1, 2]) await cluster.boot(id);
-  await cluster.until(() => cluster.node(1).isReady());
-  await call(cluster, 1, "modules.deploy", SHOP, "other");
-  await cluster.boot(3);
-  await cluster.close();
-});
 
 Deno.test("the settings database rejects modules", async () => {
   const cluster = await NodeCluster.start(1);

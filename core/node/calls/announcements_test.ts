@@ -13,7 +13,6 @@ const ADDRESSES = { raftAddress: "a:1", httpAddress: "a:2", otherAddress: "a:3" 
 /** Member 1, started with `ADDRESSES` and a weight of 5. */
 class Bench {
   readonly clock = new ManualClock();
-  readonly versions = new MemberVersions();
   readonly known: { current: Membership };
   readonly driver: { role: Role; raft: unknown };
   #said: unknown[] = [];
@@ -30,7 +29,6 @@ class Bench {
       addresses: { ...ADDRESSES, weight: 5 },
       driver: this.driver as Driver,
       known: this.known,
-      versions: this.versions,
       calls: {
         atLeader: (_method: string, request: unknown) => Promise.resolve(this.#said.push(request)),
         to: (member: number, _method: string, request: unknown) => {
@@ -65,21 +63,15 @@ Deno.test("a node re-announces addresses that the leader dropped, but announces 
   deepStrictEqual(await toLeader(), [{ id: 1, ...ADDRESSES }]);
 });
 
-Deno.test("once a second, a leader sends the membership to spares and its address to older nodes", async () => {
+Deno.test("once a second, a leader sends the membership to spares", async () => {
   const bench = new Bench(membershipOf([1, 2, 3], [], [], [4]));
-  bench.versions.recordContact(2, 3);
-  bench.versions.recordContact(3, 4);
   const tick = (role: Role) => {
     bench.driver.role = role;
     return bench.said(() => bench.announcements.tick());
   };
-  const self = { id: 1, raftAddress: "a:1" };
-  deepStrictEqual(await tick("follower"), []);
-  deepStrictEqual(await tick("pre_candidate"), [[2, self]]);
-  deepStrictEqual(await tick("leader"), []);
+  const news = [[4, { raftAddress: "a:1", news: { index: 9, membership: "news" } }]];
+  deepStrictEqual([await tick("follower"), await tick("pre_candidate")], [[], []]);
+  deepStrictEqual([await tick("leader"), await tick("leader")], [news, []]);
   bench.clock.advance(1_000);
-  deepStrictEqual(await tick("leader"), [[2, self], [4, {
-    ...self,
-    news: { index: 9, membership: "news" },
-  }]]);
+  deepStrictEqual(await tick("leader"), news);
 });

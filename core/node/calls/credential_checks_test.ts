@@ -7,7 +7,7 @@ import { credentialCheck } from "./credential_checks.ts";
 
 Deno.test("the leader looks up a credential only after a change, and catches up only if it is new", async () => {
   const cluster = await NodeCluster.start(3);
-  const { node, id } = cluster.leader!;
+  const { node } = cluster.leader!;
   const { group, passed } = node.member;
   await cluster.finish(node.createDatabase(SETTINGS_DATABASE, false, 10_000));
   const steps: string[] = [];
@@ -25,7 +25,5 @@ Deno.test("the leader looks up a credential only after a change, and catches up 
   await checkAs("leader", term)(outdated, 1_000);
   await checkAs("leader", term + 1)(outdated, 1_000);
   deepStrictEqual(steps, ["lookup", "catch up", "lookup"]);
-  group.versions.recordContact(id % 3 + 1, PEER_FEATURES.credential_checks.since - 1);
-  equal(checkAs("leader", term)(outdated, 1_000), undefined);
   await cluster.close();
 });

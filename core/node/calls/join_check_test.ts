@@ -7,7 +7,6 @@ import { JoinCheck } from "./join_check.ts";
 Deno.test("JoinCheck reports a --join address for as long as it is in another cluster", async () => {
   const reports: Record<string, SelfReport> = {
     "alias:2": { kind: "member", clusterId: "blue" },
-    "old:3": { kind: "member" },
   };
   const clock = new ManualClock();
   const asked = new Set<string>();
@@ -17,7 +16,7 @@ Deno.test("JoinCheck reports a --join address for as long as it is in another cl
     clusterId: "blue",
     identity: { clusterId: "blue", nodeId: 1, state: "member", peers: [] },
     addresses: { raftAddress: "a:1", httpAddress: "" },
-    join: ["a:1", "a:2", "alias:2", "old:3", "late:4"],
+    join: ["a:1", "a:2", "alias:2", "late:4"],
     callOnce: (address) => {
       asked.add(address);
       return address in reports
@@ -34,7 +33,7 @@ Deno.test("JoinCheck reports a --join address for as long as it is in another cl
     return problem;
   };
   strictEqual(await nextProblem(), undefined);
-  deepStrictEqual([...asked], ["alias:2", "old:3", "late:4"]);
+  deepStrictEqual([...asked], ["alias:2", "late:4"]);
   reports["late:4"] = { kind: "member", clusterId: "red" };
   match(
     await nextProblem() ?? "",

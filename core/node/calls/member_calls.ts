@@ -48,10 +48,8 @@ const VERDICT_MS_MAX = 500;
 /** Makes typed calls to other nodes. */
 export class RemoteCalls {
   readonly #transport: Pick<Transport, "call">;
-  readonly #readsOptions: (member: NodeId) => boolean;
 
-  constructor(transport: Pick<Transport, "call">, readsOptions: (member: NodeId) => boolean = () => false) {
-    this.#readsOptions = readsOptions;
+  constructor(transport: Pick<Transport, "call">) {
     this.#transport = transport;
   }
 
@@ -61,7 +59,7 @@ export class RemoteCalls {
     request: PeerMethods[M]["request"],
     timeoutMs: Milliseconds = MEMBER_CALL_MS_MAX,
   ): Promise<PeerMethods[M]["response"]> {
-    const body = encodeRequest<M>(request, timeoutMs, this.#readsOptions(member));
+    const body = encodeRequest<M>(request, timeoutMs);
     return decodeResponse<M>(await this.#transport.call(member, method, body, timeoutMs + VERDICT_MS_MAX));
   }
 }

@@ -50,7 +50,7 @@ Deno.test("MemberSearch ignores nodes of other clusters, and prefers a direct re
     "a:2": { kind: "member", clusterId: "red", nodeId: 2, reached: [{ id: 3, raftAddress: "a:3" }] },
     "b:2": { kind: "member", clusterId: "blue", nodeId: 2 },
     "b:4": { kind: "member", clusterId: "blue", nodeId: 4, reached: [{ id: 2, raftAddress: "old:2" }] },
-    "old:3": { kind: "member" },
+    "old:3": { kind: "member", clusterId: "blue" },
   };
   const clock = new ManualClock();
   const found: PeerAddress[] = [];

@@ -2,6 +2,7 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { optionsFromComments, optionsToComments } from "./option_comments.ts";
+import { encodeExactly } from "./peer_calls.ts";
 
 const sql = "INSERT INTO t VALUES (0)";
 const options = { dqliteSettings: ["ignore_check_constraints"] } as const;
@@ -24,19 +25,19 @@ Deno.test("options become comments and back in queries, writes and transaction s
   equal(optionsFromComments(null), null);
 });
 
-Deno.test("a follower forwards options to any leader, and a current leader ignores a client's comment", async () => {
-  for (const isCurrent of [true, false]) {
-    const cluster = await NodeCluster.start(2);
-    const follower = 3 - cluster.leaderId;
-    const { versions } = cluster.node(follower).member.group;
-    if (!isCurrent) versions.recordContact(cluster.leaderId, PEER_FEATURES.statement_options.since - 1);
-    await cluster.execute("CREATE TABLE t (a CHECK (a > 0))");
-    for (let run = 0; run < 5; run++) {
-      await cluster.finish(cluster.write(follower, sql, { statements: [{ sql, options, parameters: [] }] }));
-    }
-    await rejects(cluster.execute(sql, "main", follower), { code: "constraint_failed" });
-    const commented = cluster.execute(COMMENTED, "main", follower);
-    await (isCurrent ? rejects(commented, { code: "constraint_failed" }) : commented);
-    await cluster.close();
+Deno.test("a leader takes a follower's options from their field, and from comments only if 0.13.0 sends those", async () => {
+  const cluster = await NodeCluster.start(2);
+  await cluster.execute("CREATE TABLE t (a CHECK (a > 0))");
+  for (let run = 0; run < 5; run++) {
+    await cluster.finish(cluster.write(2, sql, { statements: [{ sql, options, parameters: [] }] }));
   }
+  for (const text of [sql, COMMENTED]) await rejects(cluster.execute(text, "main", 2), { code: "constraint_failed" });
+
+  // Remove after 0.14.
+  const statements = [{ sql: COMMENTED, parameters: [] }];
+  const request = { database: "main", kind: "execute", statements, format: "json", rowShape: "arrays" };
+  const body = encodeExactly({ timeoutMs: 5_000, request });
+  await cluster.finish(cluster.node(1).member.onCall({ id: 2, version: 14 }, "write_for_protocol", body));
+  deepEqual(await cluster.rows(1, "SELECT count(*) FROM t"), [[6]]);
+  await cluster.close();
 });

@@ -43,12 +43,3 @@ Deno.test("servePeerCall() rejects unknown methods, including inherited object p
   }
 });
 
-Deno.test("isUnknownCall() matches the field, or the message if a released node omits the field", () => {
-  const errors = [
-    new NodeError("not_found", "Reworded", { field: "method" }),
-    new NodeError("not_found", 'Member 1 called "branch", which this version lacks'),
-    new NodeError("not_found", "No such statement"),
-    new NodeError("bad_request", "Invalid method", { field: "method" }),
-  ];
-  deepStrictEqual(errors.map(isUnknownCall), [true, true, false, false]);
-});

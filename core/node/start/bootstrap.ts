@@ -27,13 +27,16 @@ export type SelfReport =
   | { readonly kind: "founding"; readonly self: NewNode; readonly first: FirstMembership }
   | MemberReport;
 
-/** The report of a cluster member. Version 0.1 omits the cluster id, and version 0.2 omits the node id. */
+/** The report of a cluster member. */
 export interface MemberReport {
   readonly kind: "member";
-  readonly clusterId?: string;
+  readonly clusterId: string;
+  /** The remaining fields are omitted until the node has opened its files. */
   readonly nodeId?: NodeId;
   /** The peers that the node is connected to, with their addresses. */
   readonly reached?: readonly PeerAddress[];
+  /** The version of its data directory. */
+  readonly formatVersion?: number;
   readonly beganWithFirstRelease?: boolean;
 }
 

@@ -1,7 +1,6 @@
 /**
- * A cluster that started on version 0.1 can be downgraded to that version, with either a rolling restart or a
- * full restart. Its nodes therefore keep writing data as 0.1 does, with the same SQLite build and the same
- * name for the idempotency key table.
+ * A cluster that started on version 0.1 keeps that version's SQLite build. The builds evaluate some expressions
+ * differently, so its indexes on expressions could miss rows with the other one.
  */
 import type { Disk, EventSink } from "../../base/ports.ts";
 import { NODE_IDENTITY_PATH } from "../../log/node_identity.ts";
@@ -12,9 +11,8 @@ import { DEFAULT_ENGINE, type EngineName } from "../../sql/engine.ts";
 const FIRST_RELEASE_NOTE_PATH = "data-as-in-0.1";
 
 /** The file's contents, which are only for operators to read. */
-const FIRST_RELEASE_NOTE =
-  `This cluster started on walraft 0.1 and can still be downgraded to it, because databases are written in that version's format.
-If you no longer need to downgrade, delete this file from every node's data directory, restart the nodes, and run REINDEX in
+const FIRST_RELEASE_NOTE = `This cluster started on walraft 0.1, so its nodes use that version's SQLite build.
+To use the default build, delete this file from every node's data directory, restart the nodes, and run REINDEX in
 large databases that have indexes on expressions.
 `;
 
@@ -41,8 +39,7 @@ export async function recognizeFirstRelease(disk: Disk, events: EventSink): Prom
   const isLater = (readWholeFile(disk, EXECUTORS_PATH)?.length ?? 0) > 0;
   if (disk.exists(NODE_IDENTITY_PATH) && !isLater) await noteFirstRelease(disk);
   if (!beganWithFirstRelease(disk)) return;
-  const reason =
-    "this cluster started on version 0.1, so databases stay in that version's format to allow a downgrade";
+  const reason = "this cluster started on version 0.1, so it keeps that version's SQLite build";
   events.event("way_back_kept", { release: "0.1", reason });
 }
 

@@ -21,6 +21,8 @@ import { decodeResponse, encodeRequest } from "../calls/peer_calls.ts";
 import type { NewMember } from "../../service/cluster.ts";
 import { type OwnPages, SnapshotFetch } from "../../group/storage/snapshot_fetch.ts";
 import { type Manifest, placeSnapshot, writeManifest } from "../../group/storage/snapshot_files.ts";
+import type { FormatRecord } from "../../group/members/format_gate.ts";
+import type { MemberReport } from "./bootstrap.ts";
 
 interface RebuildOptions {
   readonly disk: Disk;
@@ -34,6 +36,7 @@ interface RebuildOptions {
   /** Additional addresses to try. A node at one of them is used only if it belongs to this cluster. */
   readonly join: readonly string[];
   readonly callOnce: CallOnce;
+  readonly formatRecord: Pick<FormatRecord, "raiseFormat">;
 }
 
 const CALL_MS_MAX = 10_000;
@@ -58,11 +61,14 @@ export async function rebuild(
   let address = peers[0] as string;
   for (let attempt = 1;; attempt++) {
     try {
-      if (!options.peers.includes(address)) await requireSameCluster(options, address);
+      if (!options.peers.includes(address)) await askMember(options, address);
       if (await repair.run((index) => askForEntry(options, address, index))) {
         return events.event("log_repaired", { address });
       }
       const manifest = await fetchFrom(options, address, corruption.highestIndex, attempt);
+      // Versions never fall, so the member's present one covers the snapshot.
+      const { formatVersion } = await askMember(options, address);
+      if (formatVersion !== undefined) await options.formatRecord.raiseFormat(formatVersion);
       await writeManifest(disk, manifest);
       await placeSnapshot(disk, hardState, manifest);
       events.event("log_rebuilt", { index: manifest.metadata.index, databases: manifest.staged.length });
@@ -76,14 +82,14 @@ export async function rebuild(
   }
 }
 
-/** Throws a NodeError unless the node at the address belongs to this cluster. */
-async function requireSameCluster(
+/** Asks the node at the address to identify itself. Throws a NodeError unless it belongs to this cluster. */
+async function askMember(
   { callOnce, clusterId, addresses: { raftAddress } }: RebuildOptions,
   address: string,
-): Promise<void> {
+): Promise<MemberReport> {
   const request = encodeRequest<"who">({ raftAddress, birthId: "" }, CALL_MS_MAX);
   const report = decodeResponse<"who">(await callOnce(address, "who", request, CALL_MS_MAX));
-  if (report.kind === "member" && report.clusterId === clusterId) return;
+  if (report.kind === "member" && report.clusterId === clusterId) return report;
   throw new NodeError(
     "no_leader",
     `Cannot repair the log from ${address}: it is not a member of cluster ${clusterId}`,

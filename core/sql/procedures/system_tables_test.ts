@@ -108,7 +108,7 @@ Deno.test("a module with corrupt stored code reports an error and can be redeplo
 
 Deno.test("a user trigger fired by a built-in procedure cannot write to system tables", async () => {
   const database = await shop();
-  database.execute("INSERT INTO item VALUES (1, 1)", [], { idempotencyKey: "k", keyTable: "hidden" });
+  database.execute("INSERT INTO item VALUES (1, 1)", [], { idempotencyKey: "k" });
   // When the module is removed, the foreign key cascade deletes the referencing row. That deletion fires the
   // user's trigger.
   database.batch([

@@ -13,7 +13,7 @@ import {
   SqlDatabase,
 } from "../../../tests/support/sql_database.ts";
 import { ENGINE_NAMES } from "../engine.ts";
-import type { KeyTableName } from "./key_table.ts";
+import { KEY_TABLES } from "./key_table.ts";
 import { hashRequest } from "./request_hash.ts";
 import type { SqlParameters } from "../values.ts";
 
@@ -141,30 +141,40 @@ const HIDDEN_FROM_TOOLS = [["t"]];
 const SEEN_BY_TOOLS = [["t"], ["walraft_idempotency"], ["walraft_idempotency_created"]];
 
 /** Inserts a row under the key, and returns whether the response was replayed. */
-function insertOnce(database: SqlDatabase, idempotencyKey: string, keyTable?: KeyTableName): boolean {
-  const name = keyTable === undefined ? {} : { keyTable };
-  const [result] = database.runBatch([{ ...job(INSERT, ["v"]), idempotencyKey, ...name }]).results;
+function insertOnce(database: SqlDatabase, idempotencyKey: string): boolean {
+  const [result] = database.runBatch([{ ...job(INSERT, ["v"]), idempotencyKey }]).results;
   assert.ok(result!.ok, idempotencyKey);
   return result!.replayed;
 }
 
+/** Opens a database whose key table has its plain name, and the key `key 0`. */
+async function openWithPlainKeys(): Promise<SqlDatabase> {
+  const before = await openTable();
+  insertOnce(before, "key 0");
+  const file = Deno.makeTempFileSync();
+  try {
+    Deno.writeFileSync(file, before.pages.toFile(before.pages.tip));
+    const older = new DatabaseSync(`${file}-plain`);
+    older.exec(`ATTACH '${file}' AS new; CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t SELECT * FROM new.t;
+      ${KEY_TABLES.plain.sql}; ${KEY_TABLES.plain.index.sql};
+      INSERT INTO walraft_idempotency SELECT * FROM new.sqlite_walraft_idempotency`);
+    older.close();
+    return await SqlDatabase.open({ pages: MemoryPages.fromFile(Deno.readFileSync(`${file}-plain`), 1) });
+  } finally {
+    for (const path of [file, `${file}-plain`]) Deno.removeSync(path);
+  }
+}
+
 for (const engine of ENGINE_NAMES) {
-  Deno.test(`${engine}: the key table is renamed to the name that all nodes support and keeps its contents`, async () => {
-    const database = await openTable();
+  Deno.test(`${engine}: a keyed write hides a plain key table, which keeps its contents`, async () => {
+    const database = await openWithPlainKeys();
     await database.reopenWriter(engine);
-    const steps = [
-      ["hidden", HIDDEN_FROM_TOOLS],
-      ["plain", SEEN_BY_TOOLS],
-      [undefined, SEEN_BY_TOOLS],
-      ["hidden", HIDDEN_FROM_TOOLS],
-      [undefined, HIDDEN_FROM_TOOLS],
-    ] as const;
-    for (const [step, [keyTable, tables]] of steps.entries()) {
-      assert.equal(insertOnce(database, `key ${step}`, keyTable), false);
-      for (let known = 0; known <= step; known++) {
-        assert.equal(insertOnce(database, `key ${known}`, keyTable), true);
-      }
-      assert.deepEqual(await database.rows(VISIBLE), tables);
+    assert.equal(insertOnce(database, "key 0"), true);
+    assert.deepEqual(await database.rows(VISIBLE), SEEN_BY_TOOLS);
+    for (const step of [1, 2]) {
+      assert.equal(insertOnce(database, `key ${step}`), false);
+      for (let known = 0; known <= step; known++) assert.equal(insertOnce(database, `key ${known}`), true);
+      assert.deepEqual(await database.rows(VISIBLE), HIDDEN_FROM_TOOLS);
       assert.deepEqual(await database.rows("PRAGMA integrity_check"), [["ok"]]);
     }
     database.execute("VACUUM");
@@ -182,25 +192,24 @@ for (const engine of ENGINE_NAMES) {
     assert.equal(insertOnce(database, "key 0"), true);
     const remove = "DELETE FROM sqlite_walraft_idempotency";
     assert.equal(codeOf(() => database.execute(remove)), "statement_refused");
-    assert.deepEqual(await database.rows("SELECT count(*) FROM t"), [[steps.length]]);
+    assert.deepEqual(await database.rows("SELECT count(*) FROM t"), [[3]]);
   });
 }
 
 Deno.test("rolling back a write also undoes the key table's rename", async () => {
-  const database = await openTable();
+  const database = await openWithPlainKeys();
   database.execute("CREATE TABLE child(t REFERENCES t)");
-  insertOnce(database, "first", "plain");
   const orphan = ["PRAGMA defer_foreign_keys = ON", "INSERT INTO child VALUES (77)"];
-  const code = codeOf(() => database.batch(orphan, { idempotencyKey: "orphan", keyTable: "hidden" }));
+  const code = codeOf(() => database.batch(orphan, { idempotencyKey: "orphan" }));
   assert.equal(code, "constraint_failed");
   assert.equal((await database.rows(VISIBLE)).length, SEEN_BY_TOOLS.length + 1);
-  assert.equal(insertOnce(database, "first"), true);
-  assert.equal(insertOnce(database, "second", "hidden"), false);
+  assert.equal(insertOnce(database, "key 0"), true);
+  assert.equal(insertOnce(database, "second"), false);
 });
 
 Deno.test("keys are found under both names if a version 0.1 node created its own table", async () => {
   const before = await openTable();
-  insertOnce(before, "new", "hidden");
+  insertOnce(before, "new");
   const file = Deno.makeTempFileSync();
   try {
     Deno.writeFileSync(file, before.pages.toFile(before.pages.tip));
@@ -213,11 +222,8 @@ Deno.test("keys are found under both names if a version 0.1 node created its own
     );
     older.close();
     const database = await SqlDatabase.open({ pages: MemoryPages.fromFile(Deno.readFileSync(file), 1) });
-    for (const keyTable of ["hidden", "plain"] as const) {
-      assert.deepEqual(["old", "new"].map((key) => insertOnce(database, key, keyTable)), [true, true]);
-      assert.equal(insertOnce(database, `written to ${keyTable}`, keyTable), false);
-    }
-    assert.equal(insertOnce(database, "written to hidden"), true);
+    assert.equal(insertOnce(database, "newest"), false);
+    for (const key of ["old", "new", "newest"]) assert.equal(insertOnce(database, key), true, key);
   } finally {
     Deno.removeSync(file);
   }
@@ -375,7 +381,7 @@ Deno.test("expired keys are deleted in bounded batches", async () => {
 
 Deno.test("a write whose response is too large to store commits once (promise 5)", async () => {
   const database = await openTable({ limits: { idempotencyAnswerBytesMax: 1_000 } });
-  const options = { idempotencyKey: "k", mayOmitResponse: true };
+  const options = { idempotencyKey: "k" };
   const value = "x".repeat(2_000);
   assert.deepEqual(database.execute(INSERT, [value], options).rows, [[1, value, 2]]);
   await database.reopenWriter();
@@ -392,18 +398,12 @@ Deno.test("a write whose response is too large to store commits once (promise 5)
 
 Deno.test("a response that exceeds the result limit only in the client's format rolls back the write", async () => {
   const database = await openTable({ limits: { idempotencyAnswerBytesMax: 100, resultBytesMax: 2_000 } });
-  const options = { idempotencyKey: "k", mayOmitResponse: true };
+  const options = { idempotencyKey: "k" };
   // JSON needs six bytes for each of these characters.
   assert.equal(codeOf(() => database.execute(INSERT, ["\x01".repeat(1_000)], options)), "result_too_large");
   assert.deepEqual(database.execute("SELECT count(*) FROM t").rows, [[0]]);
 });
 
-Deno.test("while an older node runs, a response that is too large to store rolls back the write", async () => {
-  const database = await openTable({ limits: { idempotencyAnswerBytesMax: 1_000 } });
-  const error = errorOf(() => database.execute(INSERT, ["x".repeat(2_000)], { idempotencyKey: "k" }));
-  assert.deepEqual([error.code, error.details.limit?.name], ["result_too_large", "idempotency_answer_bytes"]);
-  assert.deepEqual(database.execute("SELECT count(*) FROM t").rows, [[0]]);
-});
 
 Deno.test("request hashes are equal for equivalent values and differ otherwise", () => {
   const hash = (kind: "execute" | "batch", sql: string, parameters: SqlParameters) =>

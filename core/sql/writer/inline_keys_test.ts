@@ -11,7 +11,7 @@ Deno.test("the main thread expires a few small keys, and leaves large responses 
     db.execute("CREATE TABLE t (a)");
     let writes = 0;
     const write = (size = 1) =>
-      db.execute(INSERT, [size], { idempotencyKey: `key ${writes++}`, keyTable: "hidden" });
+      db.execute(INSERT, [size], { idempotencyKey: `key ${writes++}` });
     const count = (table: string) => Number(db.execute(`SELECT count(*) FROM ${table}`).rows![0]![0]);
     while (writes < 50) write(bytes);
     for (let hour = 1; hour < LIMITS.idempotencyKeyHours; hour++) {
@@ -29,7 +29,7 @@ Deno.test("the main thread expires a few small keys, and leaves large responses 
     equal(count("t"), before + 1);
     const isKept = (at: number) => {
       const rows = count("t");
-      db.execute(INSERT, [bytes], { idempotencyKey: `key ${at}`, keyTable: "hidden" });
+      db.execute(INSERT, [bytes], { idempotencyKey: `key ${at}` });
       return count("t") === rows;
     };
     equal(isKept(49), bytes === 1);

@@ -11,11 +11,11 @@ export interface KeyTable {
 }
 
 /**
- * The two names of the key table. Version 0.1 nodes support only the `plain` name, but schema migration tools
+ * The two names of the key table. Older databases have the `plain` name, but schema migration tools
  * would drop a table with that name. The tools ignore the `hidden` name, because it starts with `sqlite_`,
  * like sqlite_stat1.
  */
-export type KeyTableName = "plain" | "hidden";
+type KeyTableName = "plain" | "hidden";
 
 const COLUMNS =
   "key TEXT PRIMARY KEY, request_hash BLOB NOT NULL, answer BLOB NOT NULL, created_at_ms INTEGER NOT NULL";
@@ -42,9 +42,10 @@ export const KEY_TABLES: Readonly<Record<KeyTableName, KeyTable>> = {
 const RENAME = `UPDATE sqlite_schema
   SET name = iif(type = 'table', ?1, ?2), tbl_name = ?1, sql = iif(type = 'table', ?3, ?4) WHERE tbl_name = ?5`;
 
-/** Renames the table in constant time. Must be called inside a transaction. */
-export function renameKeyTable(session: SqlSession, from: KeyTable, to: KeyTable): void {
-  changeSchemaText(session, RENAME, [to.name, to.index.name, to.sql, to.index.sql, from.name]);
+/** Gives the plain table its hidden name, in constant time. Must be called inside a transaction. */
+export function hideKeyTable(session: SqlSession): void {
+  const { plain, hidden } = KEY_TABLES;
+  changeSchemaText(session, RENAME, [hidden.name, hidden.index.name, hidden.sql, hidden.index.sql, plain.name]);
 }
 
 /** The SQL equivalent of `isReservedName` in the statement policy. */

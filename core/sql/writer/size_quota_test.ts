@@ -29,7 +29,7 @@ class Tenant extends SqlDatabase {
   keyed(count: number, sql = UPDATE): void {
     for (let i = 0; i < count; i++) {
       this.clock.advance(1);
-      this.execute(sql, [], { idempotencyKey: `key ${this.#keyCount++}`, keyTable: "hidden" });
+      this.execute(sql, [], { idempotencyKey: `key ${this.#keyCount++}` });
     }
   }
 

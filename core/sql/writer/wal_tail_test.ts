@@ -42,19 +42,16 @@ Deno.test("a spilled transaction ends its batch, and delivers the newest version
 Deno.test("a transaction that cannot spill names the cause, and leaves no rows or files", async () => {
   const failing = new MemoryTemporaryDisk();
   failing.failsWrite = () => failing.writtenBytes > 0;
-  const [limited, full, failed, older] = await Promise.all([
+  const [limited, full, failed] = await Promise.all([
     open({ spilledTransactionBytesMax: 512 * KIB }),
     open({}, new MemoryTemporaryDisk(() => 0)),
     open({}, failing),
-    open(),
   ]);
-  older.writer.allowSpills("an older node");
   for (
     const [{ database, disk }, reason, kib] of [
       [limited, /--transaction-bytes/, 512],
       [full, /free disk space/, 256],
       [failed, /free disk space/, 256],
-      [older, /an older node/, 256],
     ] as const
   ) {
     const { message, details } = errorOf(() => database.execute(fill(2_000)));
@@ -68,7 +65,7 @@ Deno.test("a transaction that cannot spill names the cause, and leaves no rows o
 Deno.test("an open transaction may keep spilling, and its rollback releases the file", async () => {
   const { database, disk, writer } = await open();
   database.inside(fill(500));
-  writer.allowSpills("an older node");
+  writer.allowSpills();
   database.inside(fill(500));
   equal(disk.files.size, 1);
   writer.rollBackTransaction();

@@ -2,7 +2,7 @@ import { deepEqual, equal, throws } from "node:assert/strict";
 import { batchJob, codeOf, errorOf, job, SqlDatabase } from "../../../tests/support/sql_database.ts";
 import type { SessionLimits } from "../session_limits.ts";
 
-const KEY = { idempotencyKey: "key", keyTable: "hidden" } as const;
+const KEY = { idempotencyKey: "key" } as const;
 const INSERT = "INSERT INTO t VALUES (1)";
 
 async function open(limits: Partial<SessionLimits> = {}): Promise<SqlDatabase> {

@@ -115,31 +115,6 @@ Deno.test("a cluster passes the user, protects internal procedures and forwards 
   await cluster.close();
 });
 
-Deno.test("a module with the new features is rejected until every node supports them", async () => {
-  const cluster = await NodeCluster.start(3);
-  const deploy = (module: string, database = "main") => {
-    const statements = [{ sql: "CALL modules.deploy(?)", parameters: [module] }];
-    return cluster.finish(cluster.write(1, "", { database, statements }));
-  };
-  cluster.network.versions.set(3, 6);
-  await cluster.restart(3);
-  await cluster.until(() => cluster.node(3).isReady());
-  await deploy(ORDERS);
-  await assert.rejects(deploy(NOTES), /Cannot deploy notes: node 3 runs an older version .* Upgrade it/);
-  assert.deepEqual(await cluster.rows(1, "SELECT 1 FROM sqlite_schema WHERE name = 'note'"), []);
-  cluster.network.versions.delete(3);
-  await cluster.restart(3);
-  await cluster.until(() => cluster.node(3).isReady());
-  await deploy(NOTES);
-
-  // While a node's version is unknown, such a module can be changed, but not introduced.
-  for (const id of [1, 2, 3]) cluster.crash(id);
-  for (const id of [1, 2]) await cluster.boot(id);
-  await cluster.until(() => cluster.node(1).isReady());
-  await deploy(JSON.stringify({ ...JSON.parse(NOTES), hash: "changed" }));
-  await assert.rejects(deploy(NOTES, "other"), /node 3 may run an older version/);
-  await cluster.close();
-});
 
 Deno.test("a bundle needs contract 2 only if it uses a feature of that contract", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-callers-" });

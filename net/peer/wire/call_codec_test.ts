@@ -54,27 +54,21 @@ Deno.test("decodeResponse() round-trips responses and failures", () => {
     },
   ];
   for (const error of errors) {
-    deepEqual(decodeResponse(receive(encodeFailure(9, error, 7))), { id: 9, kind: "failure", error });
+    deepEqual(decodeResponse(receive(encodeFailure(9, error))), { id: 9, kind: "failure", error });
   }
 });
 
-Deno.test("before version 8, encodeFailure() truncates strings and omits invalid numbers", () => {
-  const details = {
-    limit: { name: "x".repeat(5_000), value: NaN },
-    sqlite_code: -1,
-    leader: "y".repeat(5_000),
-  };
+Deno.test("encodeFailure() truncates a long message", () => {
   const result = decodeResponse(
-    receive(encodeFailure(1, { code: "internal", message: "z".repeat(100_000), details }, 7)),
+    receive(encodeFailure(1, { code: "internal", message: "z".repeat(100_000), details: {} })),
   );
   ok(result.kind === "failure");
   equal(result.error.message.length, 16 * 1024);
-  deepEqual(result.error.details, { leader: "y".repeat(1_024) });
 });
 
 Deno.test("decodeResponse() maps an unknown error code to commit_unknown", () => {
-  const control = encodeControl([1, "later_code", "text", null, null, null, null, null, null]);
-  const result = decodeResponse({ kind: FrameKind.failure, control, body: new Uint8Array(0) });
+  const control = encodeControl([1, "later_code", "text", "{}"]);
+  const result = decodeResponse({ kind: FrameKind.detailed_failure, control, body: new Uint8Array(0) });
   ok(result.kind === "failure");
   deepEqual([result.error.code, result.error.message], ["commit_unknown", "later_code: text"]);
 });
@@ -95,7 +89,7 @@ Deno.test("decodeRequest() and decodeResponse() reject inconsistent frames", () 
   );
 });
 
-Deno.test("since version 8, a failure keeps every detail and its longest message", () => {
+Deno.test("a failure keeps every detail and its longest message", () => {
   const details: Required<ErrorDetails> = {
     counters: { changes: 1, rowid: "2" },
     baton_used: false,
@@ -118,7 +112,7 @@ Deno.test("since version 8, a failure keeps every detail and its longest message
     location: "http://b:1,http://b:2",
   };
   const error = { code: "sql_error", message: "m".repeat(LIMITS.messageLengthMax), details } as const;
-  deepEqual(decodeResponse(receive(encodeFailure(9, error, 8))), { id: 9, kind: "failure", error });
+  deepEqual(decodeResponse(receive(encodeFailure(9, error))), { id: 9, kind: "failure", error });
   for (const json of ["null", "{"]) {
     const control = encodeControl([1, "internal", "", json]);
     throws(

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import fc from "fast-check";
-import { PEER_FEATURES } from "../../../core/base/peer_features.ts";
+import { PEER_VERSIONS } from "../../../core/base/versions.ts";
 import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { readFrames } from "./frame_reader.ts";
 import {
@@ -13,7 +13,6 @@ import {
   type Opening,
 } from "./handshake.ts";
 import { decodeChallenge, encodeAccept, encodeChallenge, HELLO_FRAME_BYTES_MAX } from "./hello.ts";
-import { SPOKEN_VERSIONS } from "./version.ts";
 
 const dialler: DiallerOptions = {
   identity: { clusterId: "blue", nodeId: 1 },
@@ -71,22 +70,9 @@ interface Case {
 
 const SECRET = { dialler: { secret: "s" }, listener: { secrets: ["s"] } } as const;
 
-/**
- * Returns options in which `side` is too old to support encryption. `allowOldMembers` sets whether the other
- * side accepts such a peer.
- */
-function withOlder(
-  side: "dialler" | "listener",
-  allowOldMembers = false,
-): Pick<Case, "dialler" | "listener"> {
-  const older = { versions: { min: 1, max: 2 }, allowOldMembers: true };
-  const present = { allowOldMembers };
-  const [dialler, listener] = side === "dialler" ? [older, present] : [present, older];
-  return { dialler: { ...SECRET.dialler, ...dialler }, listener: { ...SECRET.listener, ...listener } };
-}
 
 const join = { channel: "join", identity: { clusterId: "", nodeId: 0 }, targetId: 0 } as const;
-const TOO_NEW = SPOKEN_VERSIONS.max + 1;
+const TOO_NEW = PEER_VERSIONS.max + 1;
 
 const MATRIX: readonly Case[] = [
   { title: "no secrets" },
@@ -123,14 +109,12 @@ const MATRIX: readonly Case[] = [
   { title: "no node id", dialler: { identity: { clusterId: "blue", nodeId: 0 } }, refusal: "target" },
   { title: "newer listener", listener: { versions: { min: 1, max: TOO_NEW } } },
   { title: "newer dialer", dialler: { versions: { min: 1, max: TOO_NEW } } },
-  { title: "older listener", listener: { versions: { min: 1, max: 1 } }, version: 1 },
-  { title: "older dialer", dialler: { versions: { min: 1, max: 1 } }, version: 1 },
+  { title: "older listener", listener: { versions: { min: 1, max: PEER_VERSIONS.min } }, version: PEER_VERSIONS.min },
+  { title: "listener too old", listener: { versions: { min: 1, max: PEER_VERSIONS.min - 1 } }, refusal: "version" },
+  { title: "older dialer", dialler: { versions: { min: 1, max: PEER_VERSIONS.min } }, version: PEER_VERSIONS.min },
+  { title: "dialer too old", dialler: { versions: { min: 1, max: PEER_VERSIONS.min - 1 } }, refusal: "version" },
   { title: "dialer too new", dialler: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
   { title: "listener too new", listener: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
-  { title: "dialer that cannot encrypt", ...withOlder("dialler"), refusal: "version" },
-  { title: "listener that cannot encrypt", ...withOlder("listener"), refusal: "version" },
-  { title: "dialer that cannot encrypt, when allowed", ...withOlder("dialler", true), version: 2 },
-  { title: "listener that cannot encrypt, when allowed", ...withOlder("listener", true), version: 2 },
   { title: "join", dialler: join },
   { title: "join with the secret", dialler: { ...join, secret: "s" }, listener: { secrets: ["s"] } },
   {
@@ -142,7 +126,7 @@ const MATRIX: readonly Case[] = [
   { title: "join as a member", dialler: { channel: "join" }, refusal: "protocol" },
 ];
 
-for (const { title, refusal, version = SPOKEN_VERSIONS.max, ...options } of MATRIX) {
+for (const { title, refusal, version = PEER_VERSIONS.max, ...options } of MATRIX) {
   Deno.test(`Handshake ${refusal === undefined ? "accepts" : `rejects (${refusal})`}: ${title}`, () => {
     const diallerOptions = { ...dialler, ...options.dialler };
     const listenerOptions = { ...listener, ...options.listener };
@@ -153,8 +137,8 @@ for (const { title, refusal, version = SPOKEN_VERSIONS.max, ...options } of MATR
       const { keys } = outcome.dialler;
       equal(
         keys !== undefined,
-        secret !== undefined && version >= 3,
-        "a connection with a secret is encrypted from version 3 on",
+        secret !== undefined,
+        "a connection with a secret is encrypted",
       );
       deepEqual(outcome, {
         dialler: { version, channel, peer: listenerOptions.identity, keys },
@@ -190,15 +174,6 @@ Deno.test("Handshake speaks the newest common version", () => {
 
 const withSecret = { ...listener, secrets: ["s"] };
 
-Deno.test("DiallerHandshake suggests a fix when an older listener rejects its version", () => {
-  const { dialler: options = {}, listener: older = {} } = withOlder("listener");
-  const { dialler: rejected } = talk(
-    new DiallerHandshake({ ...dialler, ...options }),
-    new ListenerHandshake({ ...listener, ...older }),
-  );
-  ok(rejected instanceof HandshakeRejected);
-  ok(rejected.message.endsWith("start this one with --allow-old-members until then"), rejected.message);
-});
 
 Deno.test("DiallerHandshake rejects a listener that skips the proof", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
@@ -224,12 +199,12 @@ Deno.test("DiallerHandshake rejects a reflection of its own proof", () => {
   throws(() => one.onFrame(receive(forged)), /Cannot verify the proof/);
 });
 
-Deno.test("DiallerHandshake with a secret rejects a challenge for a version without encryption", () => {
+Deno.test("DiallerHandshake rejects a challenge for a version that it did not offer", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });
   const { send } = new ListenerHandshake(withSecret).onFrame(receive(assertSent(one.start().send)));
   const older = encodeChallenge({
     ...decodeChallenge(receive(assertSent(send))),
-    version: PEER_FEATURES.encrypted_connections.since - 1,
+    version: PEER_VERSIONS.min - 1,
   });
   throws(() => one.onFrame(receive(older)), { code: "version" });
 });

@@ -1,7 +1,8 @@
 /** The handshake frames: hello, challenge, proof, accept and refuse. `handshake.ts` defines their order. */
+import type { VersionRange } from "../../../core/base/versions.ts";
 import { ControlReader, encodeControl } from "./control.ts";
 import { type EncodedFrame, encodeFrame, type Frame, FrameKind } from "./frame.ts";
-import { PROTOCOL_MAGIC, type VersionRange } from "./version.ts";
+import { PROTOCOL_MAGIC } from "./version.ts";
 import { WireError } from "./wire_error.ts";
 
 /**
@@ -40,7 +41,7 @@ export interface Hello {
   readonly channel: Channel;
   readonly hasSecret: boolean;
   readonly nonce: Uint8Array;
-  /** The dialer's advertised address. Absent on the `join` channel and before protocol version 4. */
+  /** The dialer's advertised address. Absent on the `join` channel. */
   readonly raftAddress?: string;
 }
 

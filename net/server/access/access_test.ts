@@ -317,6 +317,7 @@ const CALLS: {
   supports: ["nothing", (node) => node.supports("typed_expressions")],
   traits: ["nothing", (node) => node.traits()],
   transferLeadership: ["admin", (node) => node.transferLeadership(9, 1_000)],
+  allowNewFormats: ["admin", (node) => node.allowNewFormats("A test")],
   beginIndexRange: ["admin", (node) => node.beginIndexRange(1_000)],
   hasFleetStore: ["nothing", (node) => node.hasFleetStore()],
   fleetView: ["nothing", (node) => node.fleetView()],

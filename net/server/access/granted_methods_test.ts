@@ -130,7 +130,7 @@ const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[]
   [OWNERS, ["rollback"], ["shop", { keepAs: "shop", target: { index: 1 } }]],
   ["admin monitor", ["metrics"], []],
   [ADMINS, ["fleetStep", "checkpoint", "addMember", "removeMember", "changeMember"], ["shop"]],
-  [ADMINS, ["transferLeadership", "beginIndexRange", "takeOverArchive"], []],
+  [ADMINS, ["transferLeadership", "beginIndexRange", "allowNewFormats", "takeOverArchive"], []],
   ["", ["forward", "handleForwarded"], []],
 ];
 

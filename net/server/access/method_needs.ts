@@ -129,6 +129,7 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   removeMember: { need: ["admin", "remove a member"], revocation: "first" },
   changeMember: { need: ["admin", "change a member"], revocation: "first" },
   transferLeadership: { need: ["admin", "transfer leadership"], revocation: "first" },
+  allowNewFormats: { need: ["admin", "complete an upgrade"], revocation: "first" },
   beginIndexRange: { need: ["admin", "start a new range of log indexes"], revocation: "first" },
   takeOverArchive: { need: ["admin", "take over an archive"], revocation: "first" },
   forward: { need: ["member", "forward a message"], revocation: "local" },

@@ -74,16 +74,12 @@ Deno.test("the limits on creation hold across nodes and leaders", async () => {
   await cluster.close();
 });
 
-Deno.test("no database is created during an archive restore or an upgrade", async () => {
+Deno.test("no database is created during an archive restore", async () => {
   const { cluster, add } = await startTeams();
   await cluster.execute("CREATE TABLE unfinished_restores AS SELECT 1", SETTINGS_DATABASE);
   await rejects(cluster.finish(add(2, "a")), { code: "timeout" });
   await cluster.execute("DROP TABLE unfinished_restores", SETTINGS_DATABASE);
-  const { group, handlers } = cluster.node(1).member;
-  group.versions.recordContact(3, 7);
-  await rejects(cluster.finish(add(2, "a")), /node 3 runs an older version/);
-  Reflect.deleteProperty(handlers, "copy_on_first_use");
-  await rejects(cluster.finish(add(2, "a")), /the leader runs an older version/);
+  await cluster.finish(add(2, "a"));
   await cluster.close();
 });
 

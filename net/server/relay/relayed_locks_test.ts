@@ -24,17 +24,6 @@ Deno.test("a node that hangs in the owner does not delay the release of a blocke
   equal(await fleet.finish(sent), "ok");
 });
 
-Deno.test("a relayed transaction makes its lock calls first only while the owner has a node of release 0.8", async () => {
-  await using fixture = await start(1);
-  const owner = fixture.fleet.cluster("b").node(1);
-  for (const isOlder of [true, false]) {
-    owner.supports = (feature) => !isOlder || feature !== "exact_lock_names";
-    await fixture.fleet.advance(1_100);
-    const client = await fixture.mysql("a");
-    await client.run("USE shop", "BEGIN", "UPDATE t SET n = IF(n, 2, GET_LOCK('a', 0))", "COMMIT");
-    await client.expect("SELECT RELEASE_ALL_LOCKS()", isOlder ? "1" : "0");
-  }
-});
 
 Deno.test("a read lock on another cluster's table fails only the queries that read it", async () => {
   await using fixture = await RelayFleet.start({ a: 1, b: 1 });

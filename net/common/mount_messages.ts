@@ -15,9 +15,6 @@ export const CLUSTER_HEADER = "walraft-cluster";
 /** In a response, whether the node is the leader: `1` or `0`. */
 export const LEADS_HEADER = "walraft-leads";
 
-/** Version 0.9 lacks these methods. It would ignore the `directory` of an `acquire`. */
-export const DIRECTORY_METHODS = ["acquire-directory", "record"] as const;
-
 export type MountMethod =
   | "nodes"
   | "acquire"
@@ -26,9 +23,9 @@ export type MountMethod =
   | "fence"
   | "read"
   | "commit"
-  // Version 0.10 lacks this method.
   | "access"
-  | typeof DIRECTORY_METHODS[number];
+  | "acquire-directory"
+  | "record";
 
 export interface MountMessage {
   readonly fields: Readonly<Record<string, unknown>>;

@@ -1,5 +1,4 @@
 /** Keeps a named database's mode the same on every machine that owns it. */
-import { NodeError } from "../../core/base/errors.ts";
 import { messageOf } from "../../core/base/thrown.ts";
 import { isTransient } from "../../core/mount/lease.ts";
 import { type RemoteDatabase, retrying } from "../../core/mount/remote_database.ts";
@@ -47,7 +46,6 @@ export class SharedMode {
   }
 
   #warn(error: unknown): undefined {
-    if (isFromOlderNode(error)) return;
     this.#report(`Warning: ${this.#path} may have another mode on other machines: ${messageOf(error)}`);
   }
 
@@ -73,9 +71,4 @@ export class SharedMode {
       (timeoutMs) => lease.ports.cluster.accessMount(lease.owner, name, access, timeoutMs),
     );
   }
-}
-
-/** The node, or its leader, predates release 0.11. Each machine then keeps its own mode. */
-function isFromOlderNode(error: unknown): boolean {
-  return error instanceof NodeError && (error.code === "not_found" || error.code === "statement_refused");
 }

@@ -1,6 +1,5 @@
 /** Provides a command's option values and records where each value came from. */
 import { messageOf } from "../../core/base/thrown.ts";
-import { isOlderDirectory } from "./node/older_directory.ts";
 import {
   environmentName,
   type GivenOption,
@@ -41,11 +40,6 @@ export class OptionReader {
   #readFile(path: string): string {
     if (this.#sources.readFile === undefined) throw new Error(`files are not supported here (${path})`);
     return this.#sources.readFile(path);
-  }
-
-  /** Whether version 0.1 created the data directory. */
-  isOlderDirectory(directory: string): boolean {
-    return isOlderDirectory(directory, (path) => this.#readFile(path));
   }
 
   /** Returns the flag, variable or config key that set an option, for error messages. */

@@ -6,7 +6,6 @@ import type { Principal } from "../../net/common/principal.ts";
 import { Accounts } from "../../net/protocols/mysql/accounts.ts";
 import type { Access } from "../../net/server/access/access.ts";
 import { sha256 } from "../../net/server/access/tokens.ts";
-import { OlderCluster } from "../../net/server/relay/other_clusters.ts";
 import { Relay } from "../../net/server/relay/relay.ts";
 import { RelayServer } from "../../net/server/relay/relay_server.ts";
 import type { RelayStream } from "../../net/server/relay/relay_socket.ts";
@@ -79,14 +78,6 @@ export class RelayFleet extends ClientFleet {
   cut(cluster: string): void {
     this.unreachable.add(cluster);
     for (const link of this.links) link.close();
-  }
-
-  /** Makes one cluster's leader find that another cluster runs release 0.8. */
-  treatAsOlder(from: string, older: string): void {
-    const { clusters } = this.node(from).relay;
-    const call = clusters.call.bind(clusters);
-    clusters.call = (name, ...rest) =>
-      name === older ? Promise.reject(new OlderCluster()) : call(name, ...rest);
   }
 
   async #principalOf(cluster: string, id: string, password: string): Promise<Principal> {

@@ -18,10 +18,6 @@ const LIFECYCLE = {
   fatal: ["error", "The node cannot continue and exits."],
   cluster_founded: ["info", "The node bootstrapped a new cluster."],
   waits_for_cluster: ["info", "A starting node is waiting for the other nodes."],
-  old_folder_accepted: [
-    "warn",
-    "An unsafe option was accepted because version 0.1 created the data directory.",
-  ],
   way_back_kept: ["info", "The cluster started on version 0.1, and keeps that version's SQLite build."],
   few_files: ["warn", "The limit on open files lowers the number of connections; raise `ulimit -n`."],
   permission_missing: ["warn", "A Deno permission is missing, so a feature is off."],

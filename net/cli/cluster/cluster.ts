@@ -7,7 +7,6 @@ import {
   tuningFlags,
 } from "../../options/node/node_options.ts";
 import type { NodeTuning } from "../../server/serve_options.ts";
-import { SafetyChecks } from "../../options/node/older_directory.ts";
 import { checkArchive } from "../../options/node/check_archive.ts";
 import { checkListeners, LISTEN, readProtocolAddresses } from "../../options/node/port_options.ts";
 import { CONFIG } from "../../options/shared_options.ts";
@@ -88,8 +87,7 @@ code 0). The nodes also stop if this process dies.`,
     }
     checkListeners(listen, tuning);
     const dataDirectory = reader.required("data");
-    const checks = new SafetyChecks(reader.isOlderDirectory(`${dataDirectory}/node-1`));
-    checkClusterSecret(tuning, checks);
+    checkClusterSecret(tuning);
     checkArchive(tuning, `${dataDirectory}/node-1`);
     return {
       dataDirectory,

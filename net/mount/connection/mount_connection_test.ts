@@ -123,7 +123,7 @@ Deno.test("a fleet's redirect is followed, unless it would turn off TLS", async 
   await rejects(encrypted.servedBy(), { code: "fleet_refused" });
 });
 
-Deno.test("an untrusted certificate, an older node, another program and an invalid token are final errors", async () => {
+Deno.test("an untrusted certificate, an unknown route, another program and an invalid token are final errors", async () => {
   using authority = await TestAuthority.create();
   const { certificate, key } = await authority.sign("node");
   await using node = serve("a", {}, {
@@ -139,7 +139,7 @@ Deno.test("an untrusted certificate, an older node, another program and an inval
   using mounts = connect([node.url], authority.text);
   equal(await mounts.servedBy(), "a");
   node.proxy.send = fetchFrom(appFixture().app);
-  await rejects(mounts.servedBy(), { retry: "never", message: /older version/ });
+  await rejects(mounts.servedBy(), { retry: "never", message: /There is no \// });
   node.proxy.send = () => Promise.resolve(new Response("<html>"));
   await rejects(mounts.servedBy(), { retry: "never", message: /check the URL/ });
   throws(() => connectMounts({ urls: [node.url], token: "two\nlines" }), { code: "unauthorized" });

@@ -6,7 +6,6 @@ import type { ErrorBody } from "../../common/error_body.ts";
 import {
   CLUSTER_HEADER,
   decodeMessage,
-  DIRECTORY_METHODS,
   LEADS_HEADER,
   MOUNT_PATH,
   MOUNT_TYPE,
@@ -138,14 +137,6 @@ export class RemoteNode {
       );
     }
     const { code, message, retry, may_have_committed: _, ...details } = error;
-    // Early releases send only the message.
-    if (details.unrecognized === "route" || code === "not_found" && message.startsWith("There is no /")) {
-      const feature = DIRECTORY_METHODS.some((each) => each === method) ? "--files" : "mounts";
-      return new NodeError(
-        code,
-        `${origin} runs an older version of walraft, which has no ${feature}; upgrade all nodes`,
-      );
-    }
     if (Object.hasOwn(ERROR_CODES, code)) return asTimeoutIfSlow(new NodeError(code, message, details));
     return new NodeError(retry === "never" ? "bad_request" : "commit_unknown", message);
   }

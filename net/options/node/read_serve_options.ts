@@ -9,23 +9,15 @@ import {
 } from "../../common/host_port.ts";
 import type { TlsFiles } from "../../common/tcp/credentials.ts";
 import { rejectRemovedOption } from "../removed_options.ts";
-import type { NodeTuning, ProtocolListener, ServeOptions } from "../../server/serve_options.ts";
+import type { ProtocolListener, ServeOptions } from "../../server/serve_options.ts";
 import { OptionReader } from "../option_reader.ts";
 import type { OptionSpec, OptionValues } from "../option_spec.ts";
 import { CONFIG } from "../shared_options.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { memberTraits } from "./member_traits.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning } from "./node_options.ts";
-import { SafetyChecks } from "./older_directory.ts";
 import { checkArchive } from "./check_archive.ts";
-import {
-  checkListeners,
-  type ClientAccess,
-  LISTEN,
-  readProtocolAddresses,
-  readServerTls,
-  SERVER_TLS,
-} from "./port_options.ts";
+import { checkListeners, LISTEN, readProtocolAddresses, readServerTls, SERVER_TLS } from "./port_options.ts";
 
 export const SERVE_OPTIONS = [
   { kind: "text", name: "data", value: "DIR", help: "data directory (required)" },
@@ -94,12 +86,6 @@ export const SERVE_OPTIONS = [
     defaultText: "the role of the node it replaces, otherwise voter",
     help: "role of a new node that joins an existing cluster; initial nodes are always voters",
   }),
-  {
-    kind: "boolean",
-    name: "allow-old-members",
-    default: false,
-    help: "during an upgrade, accept nodes whose version does not support encryption",
-  },
   ...SERVER_TLS,
   ...NODE_TUNING,
   {
@@ -164,8 +150,7 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
   const { role, weight, failureDomain, exitWithParent } = given;
   const tuning = readNodeTuning(reader);
   const dataDirectory = reader.required("data");
-  const checks = new SafetyChecks(reader.isOlderDirectory(dataDirectory));
-  checkClusterSecret(tuning, checks);
+  checkClusterSecret(tuning);
   checkArchive(tuning, dataDirectory);
   const certificates = given.raftTls;
   const raftTls = certificates === undefined ? undefined : {
@@ -178,7 +163,6 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
   const tls = withPeerAuthority(readServerTls(reader), raftTls);
   const options: ServeOptions = {
     ...tuning,
-    insecure: readInsecure({ ...tuning, tls }, http, checks),
     dataDirectory,
     ...readNodeName(given.nodeName, reader.origin("node-name")),
     http,
@@ -192,13 +176,10 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
     role,
     weight,
     failureDomain,
-    allowOldMembers: readAllowOldMembers(given, reader, tuning, checks),
     exitWithParent,
     shutdownDelayMs: given.shutdownDelayMs,
     disconnectsWhenIsolated: given.disconnectWhenIsolated,
     removedExitCode: given.removedExitCode,
-    isOlderDirectory: checks.isOlder,
-    warnings: checks.warnings,
   };
   if (options.role !== undefined && options.join.length === 0) {
     throw new UsageError(
@@ -219,44 +200,6 @@ function withPeerAuthority(tls: TlsFiles | undefined, raftTls: TlsFiles | undefi
   if (tls === undefined || raftTls === undefined) return tls;
   const isShared = resolve(tls.certificate) === resolve(raftTls.certificate);
   return isShared ? { ...tls, peerAuthority: raftTls.authority } : tls;
-}
-
-/**
- * Returns the protocols that may run insecurely. A data directory from version 0.1 keeps that version's
- * behavior: HTTP may be unencrypted on any address, and requests from a local proxy need no token.
- */
-function readInsecure(access: ClientAccess, { host }: HostPort, checks: SafetyChecks): readonly string[] {
-  const { token, tls, insecure } = access;
-  const isSafe = isLoopback(host) && token !== undefined;
-  if (!checks.isOlder || isSafe || tls !== undefined || insecure.includes("http")) return insecure;
-  checks.reject(
-    isLoopback(host)
-      ? "Proxied requests are accepted without a token, so anyone who can reach the proxy has full access; " +
-        "set --token, or accept it with --insecure http"
-      : "HTTP traffic from other machines is unencrypted, so tokens and data can be intercepted; " +
-        "set --tls-cert and --tls-key, or accept it with --insecure http",
-  );
-  return [...insecure, "http"];
-}
-
-/**
- * Returns whether to accept unencrypted peers. Version 0.1 nodes do not encrypt, so an upgraded node must
- * accept them by default.
- */
-function readAllowOldMembers(
-  { allowOldMembers: isAllowed }: Given,
-  reader: OptionReader,
-  { clusterSecrets }: NodeTuning,
-  checks: SafetyChecks,
-): boolean {
-  const isAsked = checks.isOlder && clusterSecrets.length > 0 &&
-    reader.source("allow-old-members") === "default";
-  if (!isAsked) return isAllowed;
-  checks.reject(
-    "Unencrypted connections from other nodes are accepted to allow a rolling upgrade; once all nodes run this " +
-      "version, restart each with --allow-old-members=false",
-  );
-  return true;
 }
 
 function readListeners(given: Given, reader: OptionReader): readonly ProtocolListener[] {

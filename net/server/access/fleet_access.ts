@@ -6,7 +6,7 @@ import type { KeptToken } from "./tokens.ts";
 /** What one client can do in all clusters of a fleet. `net/server/relay` implements it. */
 export interface FleetAccess {
   /**
-   * Lists the client's databases. Returns undefined while a cluster runs release 0.8.
+   * Lists the client's databases. Returns undefined outside a fleet.
    * @throws NodeError if the list could be incomplete
    */
   listDatabases(): Promise<FleetNames | undefined>;
@@ -40,7 +40,7 @@ export interface AccountChanges {
   update(id: string, change: (account: KeptToken) => KeptToken): Promise<void>;
   setPassword(id: string, password: string): Promise<void>;
   /**
-   * Returns warnings about the clusters that were skipped because they run release 0.8 or lack the account.
+   * Returns warnings about the clusters that were skipped because they lack the account.
    * @throws NodeError if any other cluster was missed
    */
   finish(): string[];

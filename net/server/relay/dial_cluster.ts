@@ -48,11 +48,6 @@ export async function dialCluster(url: string, clusterId: string, deps: DialDeps
   throw new Error(`it responded with HTTP status ${status}${ADVICE[status] ?? ""}`);
 }
 
-/** Whether a failure to dial shows that the cluster accepts no links at all, as in release 0.7. */
-export function lacksRelay({ message }: Error): boolean {
-  return message.endsWith(ADVICE[404]!);
-}
-
 /** Returns the HTTP status if the server does not upgrade the connection. */
 async function upgrade(
   url: URL,

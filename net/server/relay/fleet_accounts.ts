@@ -6,7 +6,7 @@ import type { Principal } from "../../common/principal.ts";
 import type { AccountChanges } from "../access/fleet_access.ts";
 import { digestOf, type KeptToken, sha256, type Tokens, toToken, toTokenRow } from "../access/tokens.ts";
 import { isCopied, noteAfterPasswordChange, noteOfCopy, wasCreatedWith } from "./copied_accounts.ts";
-import { missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
+import { missedText, type OtherClusters } from "./other_clusters.ts";
 
 interface FleetAccountsDeps {
   readonly tokens: Tokens;
@@ -29,7 +29,6 @@ export class FleetAccounts implements AccountChanges {
   readonly #hasLeft: boolean;
   readonly #warnings = new Set<string>();
   readonly #missed = new Map<string, unknown>();
-  readonly #older = new Set<string>();
   #others: readonly string[];
   #effect = "the statement was applied in the other clusters";
 
@@ -99,18 +98,12 @@ export class FleetAccounts implements AccountChanges {
       note: noteAfterPasswordChange(account),
     }));
     // As in MySQL, the connection outlives its password. A cluster that was skipped still has the old one.
-    if (isOwn && this.#missed.size + this.#older.size === 0) {
+    if (isOwn && this.#missed.size === 0) {
       Object.assign(client.credential!, { hash: sha256(password).toHex() });
     }
   }
 
   finish(): string[] {
-    if (this.#older.size > 0) {
-      const older = [...this.#older].sort().join(", ");
-      this.#warnings.add(
-        `The statement does not change clusters that run 0.8.0 or earlier; also run it in the fleet's other clusters (${older})`,
-      );
-    }
     if (this.#missed.size === 0) return [...this.#warnings].sort();
     const message = `Cannot change the user in ${missedText(this.#missed)}`;
     throw new NodeError(
@@ -121,7 +114,7 @@ export class FleetAccounts implements AccountChanges {
 
   /** Returns the copy for the clusters that lack the account, unless that would be a choice between copies. */
   #modelOf(copies: Copies, change: Change = (account) => account): TokenRow | undefined {
-    if (this.#missed.size + this.#older.size > 0 || this.#deps.client.role !== "admin") return undefined;
+    if (this.#missed.size > 0 || this.#deps.client.role !== "admin") return undefined;
     const current = new Map(copies);
     // A cluster that has left no longer receives the fleet's revocations.
     if (this.#hasLeft) current.delete(this.#own);
@@ -171,15 +164,9 @@ export class FleetAccounts implements AccountChanges {
 
   /** Skips the clusters that have already failed during this statement. */
   async #inEach(work: (cluster: string) => Promise<void>): Promise<void> {
-    const clusters = [this.#own, ...this.#others].filter((name) =>
-      !this.#missed.has(name) && !this.#older.has(name)
-    );
+    const clusters = [this.#own, ...this.#others].filter((name) => !this.#missed.has(name));
     await Promise.all(
-      clusters.map((name) =>
-        work(name).catch((error) =>
-          error instanceof OlderCluster ? this.#older.add(name) : this.#missed.set(name, error)
-        )
-      ),
+      clusters.map((name) => work(name).catch((error) => this.#missed.set(name, error))),
     );
   }
 

@@ -91,9 +91,6 @@ Deno.test("a statement applies wherever it can, names the other clusters, and is
   await fixture.fleet.finish(fixture.fleet.steps("c")("restoring", { isRestoring: true }));
   await a.expect("GRANT ALL ON x.* TO app", 1205);
   match(a.message, /cluster c \(it is being restored/);
-  fixture.treatAsOlder("a", "c");
-  await a.expect("GRANT ALL ON y.* TO app", "ok", 1);
-  equal(await grants(fixture), "xy,xy,");
 });
 
 Deno.test("a statement changes each differing copy, and spreads neither those nor a revoked one", async () => {
@@ -177,17 +174,6 @@ Deno.test("a user that exists in only one cluster can change its password", asyn
   await fixture.fleet.execute("b", "_walraft", "DELETE FROM tokens");
   await (await fixture.mysql("a", "app@%", "pw")).run("SET PASSWORD = 'new'");
   equal(await grants(fixture), ",-");
-});
-
-Deno.test("privileges are not copied while an older cluster may have revoked them", async () => {
-  await using fixture = await RelayFleet.start({ a: 1, b: 1, c: 1 });
-  const a = await fixture.mysql("a");
-  await a.run(CREATE, "GRANT ALL ON x.* TO app");
-  await fixture.fleet.execute("b", "_walraft", "UPDATE tokens SET grants = '[]'");
-  await fixture.fleet.execute("c", "_walraft", "DELETE FROM tokens");
-  fixture.treatAsOlder("a", "b");
-  await a.run("GRANT ALL ON y.* TO app");
-  equal(await grants(fixture), "xy,,-");
 });
 
 Deno.test("a departed cluster's copy of a user never spreads", async () => {

@@ -9,7 +9,7 @@ import { may, mayCallSome, type Principal } from "../../common/principal.ts";
 import { type FleetNames, isVisible } from "../access/fleet_access.ts";
 import { isAccount, principalOf, type Tokens, toToken } from "../access/tokens.ts";
 import { namePage } from "./cluster_calls.ts";
-import { isRejection, missedText, OlderCluster, type OtherClusters } from "./other_clusters.ts";
+import { isRejection, missedText, type OtherClusters } from "./other_clusters.ts";
 import type { NamePage } from "./relay_protocol.ts";
 
 interface CatalogDeps {
@@ -52,7 +52,6 @@ export async function listFleetNames(deps: CatalogDeps): Promise<FleetNames | un
   };
   const members = view.clusters.filter(({ state }) => state !== "left");
   await Promise.all(members.map(({ name }) => read(name).catch((error) => missed.set(name, error))));
-  if (missed.values().some((error) => error instanceof OlderCluster)) return undefined;
   if (missed.size > 0) {
     const message = `Cannot list the databases of ${missedText(missed)}`;
     throw new NodeError(

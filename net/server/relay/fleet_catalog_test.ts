@@ -61,8 +61,6 @@ Deno.test("a MySQL listing covers the fleet or fails, and a named schema needs o
   fixture.unreachable.clear();
   await fixture.fleet.finish(fixture.fleet.steps("c")("restoring", { isRestoring: true }));
   await a.expect(LIST, 1205);
-  fixture.treatAsOlder("a", "c");
-  await a.expect(LIST, "in_a", 1);
 });
 
 const INDIRECT = [

@@ -1,17 +1,12 @@
-import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { ClusterProbes } from "../../../core/service/fleet.ts";
 import type { Credential } from "../../common/principal.ts";
-import { lacksRelay } from "./dial_cluster.ts";
 import { LinkFailure, type RelayLink } from "./relay_link.ts";
 import type { RelayMethods } from "./relay_protocol.ts";
 import { LINKS_MAX, type RelayRoutes } from "./relay_routes.ts";
 
 type ClusterMethod = "has" | "index" | "list" | "account" | "swap_account";
-
-/** The cluster runs a release that lacks the call. */
-export class OlderCluster extends Error {}
 
 /** Sends the calls that concern a whole cluster. All of them are safe to retry. */
 export class OtherClusters implements ClusterProbes {
@@ -29,7 +24,7 @@ export class OtherClusters implements ClusterProbes {
     return this.call(cluster, "has", { database });
   }
 
-  /** Rejects with an OlderCluster, a LinkFailure, or the cluster's NodeError. */
+  /** Rejects with a LinkFailure or the cluster's NodeError. */
   async call<M extends ClusterMethod>(
     cluster: string,
     method: M,
@@ -43,7 +38,6 @@ export class OtherClusters implements ClusterProbes {
         link = links.best() ?? await links.connect();
         return await link.call({ method, request, timeoutMs: LIMITS.relaySilenceMsMax, credential });
       } catch (error) {
-        if (isUnknownMethod(error, credential)) throw new OlderCluster("it runs an older version of walraft");
         const mayRetry = link !== undefined && error instanceof LinkFailure && !isRejection(error);
         if (!mayRetry || attempt === LINKS_MAX) throw error;
       }
@@ -54,12 +48,6 @@ export class OtherClusters implements ClusterProbes {
 /** Whether a cluster did not accept the client's credential. */
 export function isRejection(error: unknown): boolean {
   return error instanceof LinkFailure && error.outcome === "rejected";
-}
-
-/** Release 0.8 requires a credential before it looks at the method. */
-function isUnknownMethod(error: unknown, credential: Credential | undefined): boolean {
-  if (error instanceof NodeError) return error.code === "not_found";
-  return isRejection(error) ? credential === undefined : error instanceof LinkFailure && lacksRelay(error);
 }
 
 /** @param missed the error of each cluster */

@@ -2,17 +2,15 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
 import { ADMIN_TOKEN, RelayFleet } from "../../../tests/support/relay_fleet.ts";
-import { OlderCluster, OtherClusters } from "./other_clusters.ts";
+import { OtherClusters } from "./other_clusters.ts";
 import { LinkFailure } from "./relay_link.ts";
 
 const CREATE = "CREATE TABLE t AS SELECT 1 AS n";
 
-Deno.test("OtherClusters retries a broken link, and recognizes release 0.8", async () => {
+Deno.test("OtherClusters retries a broken link, but no other failure", async () => {
   const credential = { kind: "token", token: "t" } as const;
   const cases = [
-    [new LinkFailure("rejected", "no credential"), undefined, OlderCluster, 1],
     [new LinkFailure("rejected", "wrong token"), credential, LinkFailure, 1],
-    [new NodeError("not_found", "no such call"), credential, OlderCluster, 1],
     [new NodeError("no_leader", "no leader"), undefined, NodeError, 1],
     [new LinkFailure("unknown", "closed"), undefined, LinkFailure, 3],
   ] as const;

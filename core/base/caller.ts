@@ -4,18 +4,18 @@ export interface Identity {
   readonly subject: string;
   /** All of the token's claims as a JSON object, at most `LIMITS.filteredClaimsLengthMax` characters long. */
   readonly claims: string;
-  /** The claim value that selected the called database. Older nodes ignore it. */
+  /** The claim value that selected the called database. */
   readonly tenant?: string;
 }
 
 /**
  * The client on whose behalf a procedure runs. The node that authenticates the client derives it from the
- * token, and it accompanies the request to the executor. A request that an older node forwarded has no caller.
+ * token, and it accompanies the request to the executor.
  */
 export interface Caller {
   /**
    * Absent if the token has no subject. `unknown` means that the token may have a subject, but its claims are
-   * too large or an older node did not forward them.
+   * too large.
    */
   readonly user?: Identity | "unknown" | undefined;
   readonly mayRunInternal: boolean;

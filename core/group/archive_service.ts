@@ -253,11 +253,8 @@ export class ArchiveService {
     if (withEpochs) range.nextMs = clock.nowMs() + EPOCHS_RETRY_MS;
     const history = this.#share(memory, withEpochs);
     this.#asked.add(member);
-    // If the node is unreachable, assume that it has the same archive, so that archiving continues. If it is
-    // too old to support this call, assume that it has no archive.
-    const response = await calls.to(member, "archive", { ...report, history }).catch((error) =>
-      error?.code === "not_found" ? null : own
-    );
+    // If the node is unreachable, assume that it has the same archive, so that archiving continues.
+    const response = await calls.to(member, "archive", { ...report, history }).catch(() => own);
     this.#asked.delete(member);
     const isUrlOnly = response === null || typeof response === "string";
     if (!isUrlOnly) {

@@ -13,10 +13,9 @@ export const OTHER_VERSION_EXIT_CODE = 78;
 export function parseChildSettings<T extends { readonly nodeVersion: string }>(json: string): T {
   const settings = JSON.parse(json) as T;
   if (settings.nodeVersion === OWN_VERSION) return settings;
-  // A node older than 0.12.0 passes no version.
   console.error(
     `walraft: Cannot start a child process: version ${OWN_VERSION} is installed, but the node runs ` +
-      `${settings.nodeVersion ?? "an earlier version"}; start the node again`,
+      `${settings.nodeVersion}; start the node again`,
   );
   Deno.exit(OTHER_VERSION_EXIT_CODE);
 }

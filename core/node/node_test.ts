@@ -578,7 +578,7 @@ Deno.test("a version 0.1 leader rejects writes with unsupported result formats b
   });
 });
 
-Deno.test("a dry run executes on the leader, and an older leader rejects it instead of writing", async () => {
+Deno.test("a dry run executes on the leader", async () => {
   await withCluster(2, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE));
     const { member: leader } = cluster.node(1);
@@ -593,8 +593,6 @@ Deno.test("a dry run executes on the leader, and an older leader rejects it inst
       code: "not_found",
     });
     strictEqual(leader.group.options.log.lastIndex, lastIndex);
-    delete (leader.handlers as Partial<PeerHandlers>).write_since_0_3;
-    await rejects(dryRun(), { code: "statement_refused", message: /older version/ });
     deepStrictEqual(await cluster.rows(2, COUNT), []);
   });
 });

@@ -162,7 +162,7 @@ const FORMATS: readonly unknown[] = [1, 2, 3, 4];
 
 /**
  * Encodes a membership as UTF-8 JSON: `{"format":1,"membership":{…},"previous":{…}}`. It uses the lowest
- * format that can represent the data, so older nodes keep working until a newer feature is used.
+ * format that can represent the data.
  *
  * @param previous the preceding membership, which log entries include. If a node truncates the entry, it
  * restores this membership, even if its log has no earlier membership entry.

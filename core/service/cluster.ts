@@ -79,7 +79,7 @@ export interface MemberStatus extends MemberAddresses, Pick<MemberTraits, "certi
    * `matchIndex` is undefined.
    */
   readonly lag: number | undefined;
-  /** The size of those entries that are still in the leader's log. Leaders before 0.6 omit it. */
+  /** The size of those entries that are still in the leader's log. */
   readonly lagBytes?: number | undefined;
   /** The time since the leader's last contact with the member, capped at the time since the leader was elected. */
   readonly lastContactMs: Milliseconds | undefined;
@@ -225,7 +225,7 @@ export interface MemberTraffic {
   readonly dataBytes: number;
   /** Free disk space, or undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
-  /** Absent if the node predates 0.5 or has not measured its files yet. */
+  /** Absent if the node has not measured its files yet. */
   readonly disk?: DiskUsage;
   /** The main process's memory usage, excluding executors. */
   readonly memoryBytes: number | undefined;
@@ -248,7 +248,7 @@ export interface TrafficReport {
   readonly members: readonly MemberTraffic[];
   /** The databases in use, busiest first. Their rates are summed over all nodes. */
   readonly databases: readonly DatabaseTraffic[];
-  /** The nodes that did not respond in time or are too old to support the call. */
+  /** The nodes that did not respond in time. */
   readonly unreachable: readonly NodeId[];
 }
 

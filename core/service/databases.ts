@@ -273,9 +273,9 @@ export interface DatabaseDescription {
   readonly uploadedIndex?: LogIndex;
   /** Set if a rollback replaced this database and kept it under another name. */
   readonly isUndone?: true;
-  /** In a fleet, the number of the name's current owner record. Every move raises it. Older versions omit it. */
+  /** In a fleet, the number of the name's current owner record. Every move raises it. */
   readonly epoch?: number;
-  /** The oldest point in time that the responding node can read. Older versions omit it. */
+  /** The oldest point in time that the responding node can read. */
   readonly history?: { readonly index: LogIndex; readonly wallMs: Milliseconds | undefined };
 }
 

@@ -202,7 +202,7 @@ export interface FleetSteps {
   // The target of a move.
   /** Fails unless the cluster can store and archive databases of this total size. */
   vet: Step<{ readonly bytes: number }>;
-  /** Takes the response to `open`. Release 0.7 returns no `receipt`, and has no step `settings`. */
+  /** Takes the response to `open`. */
   stage: Step<
     { readonly name: string; readonly to: string } & FleetSteps["open"]["response"],
     { readonly receipt?: string }

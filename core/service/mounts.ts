@@ -114,9 +114,7 @@ export interface MountLease {
   readonly owner: string;
   /** As with a renewal, no other owner starts until this long after the call was made. */
   readonly leaseMs: Milliseconds;
-  /**
-   * Whether this leader saw the last lease of a mount with `--files` end without a release. Leaders before 0.13 omit it.
-   */
+  /** Whether this leader saw the last lease of a mount with `--files` end without a release. */
   readonly followsExpiry?: boolean;
 }
 
@@ -181,7 +179,7 @@ export interface StoredMount {
   readonly access?: FileAccess | undefined;
 }
 
-/** A mounted database and its owner's report. A leader of version 0.9 sets only `database` and `holder`. */
+/** A mounted database and its owner's report. */
 export interface MountStatus extends MountReport {
   readonly database: string;
   readonly holder: string;

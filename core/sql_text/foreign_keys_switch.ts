@@ -4,17 +4,16 @@ export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 
 /**
  * Fails if an interactive transaction has orphaned rows of existing tables since it first ran this statement.
- * Release 0.4 and earlier reject it.
  */
 export const CHECK_ORPHANS = "PRAGMA walraft_foreign_keys = orphans";
 
 /**
  * The mode `guarded` is for a client that may believe that foreign keys are off. They are enforced, but a statement
- * fails if a foreign key action changes rows. Since release 0.7, DROP TABLE runs with foreign keys off instead.
+ * fails if a foreign key action changes rows. DROP TABLE runs with foreign keys off instead.
  */
 export type ForeignKeyMode = "on" | "off" | "guarded";
 
-/** Returns the statement that changes the mode of an interactive transaction. Release 0.4 and earlier reject it. */
+/** Returns the statement that changes the mode of an interactive transaction. */
 export function modeStatement(mode: ForeignKeyMode): string {
   return `PRAGMA walraft_foreign_keys = ${mode}`;
 }

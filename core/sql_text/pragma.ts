@@ -48,7 +48,7 @@ export function optimizingAllTables(sql: string): string {
   return mask === undefined ? sql : `PRAGMA main.optimize = ${mask | OPTIMIZE.allTables}`;
 }
 
-/** Returns the query that lists the work of a PRAGMA optimize. An older node may fail it with `read_only` instead. */
+/** Returns the query that lists the work of a PRAGMA optimize. */
 export function listingOptimize(sql: string): string {
   return `PRAGMA main.optimize = ${(optimizeMask(sql) ?? 0) | OPTIMIZE.onlyLists | OPTIMIZE.allTables}`;
 }

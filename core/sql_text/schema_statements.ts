@@ -1,7 +1,6 @@
 /**
  * walraft's own statements for schema changes that SQLite does not support. They run inside an interactive
- * transaction. The writer recognizes them by their exact text. An older node rejects them with a syntax
- * error.
+ * transaction. The writer recognizes them by their exact text.
  */
 
 /**

@@ -4,7 +4,7 @@
  */
 import { startOfStatement } from "./sql_tokens.ts";
 
-/** The field names are part of the peer protocol. A new option needs a peer feature, because older nodes ignore it. */
+/** The field names are part of the peer protocol. The last release would ignore a new one. */
 export interface StatementOptions {
   /** Whether a write fires MySQL's triggers by MySQL's rules. */
   readonly hasMysqlRules?: boolean | undefined;
@@ -61,7 +61,7 @@ export function hasDqliteSetting({ options }: SqlWithOptions, setting: DqliteSet
   return options?.dqliteSettings?.includes(setting) === true;
 }
 
-/** How a client sends `requiresSettled`. Release 0.7 and earlier run it as an ordinary query. */
+/** How a client sends `requiresSettled`. */
 export const REQUIRE_SETTLED = "SELECT 1 AS walraft_settled";
 /** Labels the web console's own queries in statistics. It changes no result. */
 export const CONSOLE_MARK = "/* console */ ";
@@ -76,7 +76,7 @@ const TABLES = "/*tables1 ";
 const REBUILD = "/*rebuild*/";
 const DROP_COMMENTS = /^DROP((?:\/\*(?:rebuild|filled [^*]*)\*\/)+)/i;
 
-/** Returns the SQL with its options as the comments that release 0.8 reads. Never change this encoding. */
+/** Returns the SQL with its options as the comments that the relay carries. Never change this encoding. */
 export function withComments({ sql, options }: SqlWithOptions): string {
   if (options === undefined) return sql;
   const { hasMysqlRules, isUntyped, columnTypes, definitions = [], readsDefinitions, dqliteSettings } =

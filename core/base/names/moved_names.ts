@@ -1,4 +1,4 @@
-/** One cluster's knowledge of a name that has taken part in a move. Release 0.8 reports only the name. */
+/** One cluster's knowledge of a name that has taken part in a move. */
 export interface MovedName {
   readonly name: string;
   readonly epoch?: number | undefined;

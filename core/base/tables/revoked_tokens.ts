@@ -4,7 +4,7 @@
  */
 import { SETTINGS_DATABASE } from "../settings.ts";
 
-/** The table name includes the format version. Older releases replicate the table without reading it. */
+/** The table name includes the format version. */
 export const REVOKED_TABLE = "revoked_tokens_1";
 export const CREATE_REVOKED = `CREATE TABLE IF NOT EXISTS ${REVOKED_TABLE} (id TEXT, created_ms INTEGER,
   PRIMARY KEY (id, created_ms)) STRICT, WITHOUT ROWID`;

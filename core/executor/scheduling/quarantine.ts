@@ -31,7 +31,7 @@ export interface EndedExecutors {
    */
   readonly bytes: number;
   readonly count: number;
-  /** The longest timeout that the work exceeded. Omitted if it has crashed, and by releases before 0.13. */
+  /** The longest timeout that the work exceeded. Omitted if it has crashed. */
   readonly timeoutMs?: Milliseconds;
   /** The time since the last executor ended. */
   readonly agoMs: Milliseconds;

@@ -115,7 +115,6 @@ export class MoveTarget {
     });
   }
 
-  /** @param receipt omitted by release 0.7 */
   #use(move: string, receipt: string | undefined): Receiving {
     const session = this.sessions.use(move);
     if ((receipt ?? session.receipt) !== session.receipt) {

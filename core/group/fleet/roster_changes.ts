@@ -333,7 +333,7 @@ export class RosterChanges {
     const others = known.current.members.filter(({ id }) => id !== nodeId);
     await Promise.all(others.map(async ({ id }) => {
       const { store } = await calls.to(id, "fleet_report", {}).catch((error) => {
-        throw refusal(action, `node ${id} is down or runs an older version of walraft (${messageOf(error)})`);
+        throw refusal(action, `node ${id} is down (${messageOf(error)})`);
       });
       if (store === shared.name) return;
       throw refusal(

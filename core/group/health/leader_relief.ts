@@ -17,7 +17,7 @@ interface LeaderReliefDeps extends Pick<GroupContext, "clock" | "handOverMs"> {
 
 /**
  * Bounds of the delay between leadership transfers, which doubles until this node recovers. A transfer can
- * fail, and an older node with a full disk transfers leadership back.
+ * fail.
  */
 const PAUSE_MS_MIN = 500;
 const PAUSE_MS_MAX = 10_000;

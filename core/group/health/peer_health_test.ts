@@ -1,4 +1,4 @@
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { GroupCalls } from "../group_calls.ts";
@@ -27,10 +27,4 @@ Deno.test("PeerHealth attributes clock skew to the minority, and never to a slow
   strictEqual((await polled([60_000, 60_000])).clockSkewMs, -60_000);
   strictEqual((await polled([-60_000])).clockSkewMs, 60_000);
   strictEqual((await polled([0, 0], 20_000)).clockSkewMs, 0);
-});
-
-Deno.test("PeerHealth prefers an older node only to a leader that cannot accept writes", async () => {
-  const peers = await polled([0, new NodeError("not_found", "older"), new NodeError("no_leader", "down")]);
-  deepStrictEqual([0, 1, 2].map((id) => peers.isFitter(id, FITNESS.diskFull, 0)), [true, true, false]);
-  deepStrictEqual([0, 1, 2].map((id) => peers.isFitter(id, FITNESS.impaired, 0)), [true, false, false]);
 });

@@ -8,7 +8,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { ResetReason } from "../../service/changes.ts";
 import type { Statement } from "../../sql/values.ts";
 
-/** The table name includes the format version. Older releases replicate the table without reading it. */
+/** The table name includes the format version. */
 export const HOLDS_TABLE = "history_holds_1";
 const CREATE: Statement = {
   sql:

@@ -4,7 +4,7 @@
  */
 import type { Statement } from "../../sql/values.ts";
 
-/** The table name includes the format version. Older releases replicate the table without reading it. */
+/** The table name includes the format version. */
 const LEASE_TABLE = "mount_leases_1";
 const CREATE = `CREATE TABLE IF NOT EXISTS ${LEASE_TABLE} (owner TEXT PRIMARY KEY, key TEXT NOT NULL,
   holder TEXT NOT NULL, is_canceled INTEGER NOT NULL, scope TEXT NOT NULL) STRICT, WITHOUT ROWID`;

@@ -5,7 +5,7 @@
 import type { MountRecord } from "../../service/mounts.ts";
 import type { Statement } from "../../sql/values.ts";
 
-/** The table name includes the format version. Older releases replicate the table without reading it. */
+/** The table name includes the format version. */
 export const RECORD_TABLE = "mount_records_1";
 const CREATE = `CREATE TABLE IF NOT EXISTS ${RECORD_TABLE} (database TEXT PRIMARY KEY, record TEXT NOT NULL)
   STRICT, WITHOUT ROWID`;

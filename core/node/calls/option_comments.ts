@@ -1,4 +1,7 @@
-/** Converts a call's `StatementOptions` to and from comments, for older peers and for version 1 of the relay. */
+/**
+ * Converts a call's `StatementOptions` to and from comments, for version 1 of the relay.
+ * Remove after 0.14 its use for peers, because 0.13.0 sends comments to a node whose version it does not know.
+ */
 import {
   cacheKeyOf,
   peerOptionsIn,
@@ -22,7 +25,7 @@ export function optionsToComments<Request>(request: Request): Request {
   });
 }
 
-/** Discards any `options` field, because an older node passes it on without an access check. The SQL is unchanged. */
+/** Discards any `options` field, because the sender may not have checked it. The SQL is unchanged. */
 export function optionsFromComments<Request>(request: Request): Request {
   return mapStatements(request, fromComments);
 }

@@ -5,7 +5,7 @@ import { holdForReplicas } from "../../group/holds/hold_table.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { Mark } from "./generation.ts";
 
-/** The table name includes the format version. Older releases replicate the table without reading it. */
+/** The table name includes the format version. */
 const TABLE = "replica_generations_1";
 const CREATE: Statement = {
   sql:

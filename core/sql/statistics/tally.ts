@@ -46,9 +46,6 @@ const CALL_LENGTH_MAX = 200;
 /** Matches the keys of statements that the node, drivers and tools send for their own purposes. */
 const HOUSEKEEPING =
   /^ (?:\/\* (?:console|mount) \*\/|(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:modules\.tidy|timers\.fire|writes\.answer)$|(?:SELECT|WITH)\b(?! walraft_rows\b|.*\bINTO\b).*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
-/** Matches the queries with which a mount of release 0.10 follows its files, because they have no mark. */
-const UNMARKED_MOUNT =
-  /^ SELECT .* FROM directory, changes, writers WHERE version = |^ SELECT format FROM directory$/;
 /** Matches calls that manage or inspect modules, timers and jobs. */
 const MANAGEMENT = /^ CALL (?:(?:modules|timers|writes)\.\w+|jobs\.(?:next|count|list))$/;
 
@@ -61,7 +58,7 @@ export function keyOf(sql: string, quoting: Quoting, readLengthMax?: number): st
 }
 
 export function isHousekeeping(key: string): boolean {
-  return HOUSEKEEPING.test(key) || UNMARKED_MOUNT.test(key);
+  return HOUSEKEEPING.test(key);
 }
 
 export function isInProcedure({ key }: Tally): boolean {

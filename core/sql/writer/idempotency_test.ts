@@ -240,7 +240,7 @@ Deno.test("system tables from a newer version are left intact and cause no error
   assert.match(errorOf(() => database.execute(rename)).message, /walraft_new belongs to walraft/);
   database.execute("ALTER TABLE u RENAME TO t");
   assert.equal(insertOnce(database, "key"), true);
-  assert.equal(insertOnce(database, "another", "hidden"), false);
+  assert.equal(insertOnce(database, "another"), false);
   database.execute("VACUUM");
   const names = "SELECT name FROM sqlite_schema WHERE name LIKE '%walraft_later%' ORDER BY name";
   const kept = [["sqlite_walraft_later"], ["walraft_later"], ["walraft_later_a"]];

@@ -45,7 +45,13 @@ const RENAME = `UPDATE sqlite_schema
 /** Gives the plain table its hidden name, in constant time. Must be called inside a transaction. */
 export function hideKeyTable(session: SqlSession): void {
   const { plain, hidden } = KEY_TABLES;
-  changeSchemaText(session, RENAME, [hidden.name, hidden.index.name, hidden.sql, hidden.index.sql, plain.name]);
+  changeSchemaText(session, RENAME, [
+    hidden.name,
+    hidden.index.name,
+    hidden.sql,
+    hidden.index.sql,
+    plain.name,
+  ]);
 }
 
 /** The SQL equivalent of `isReservedName` in the statement policy. */
@@ -54,8 +60,8 @@ const RESERVED =
 const firstText = (row: EngineStatement): string => new TextDecoder().decode(row.columnText(0));
 
 /**
- * Returns the names of all objects with reserved names, as a JSON array. After a downgrade, the list may
- * include objects that a newer version created. Those objects must be left intact.
+ * Returns the names of all objects with reserved names, as a JSON array. The list may include objects that a
+ * newer version created in a restored file. Those objects must be left intact.
  */
 export function reservedNames(session: SqlSession): string {
   const names = `SELECT json_group_array(name) FROM sqlite_schema WHERE ${RESERVED}`;

@@ -90,7 +90,7 @@ export class RemoteNode {
       if (link.isOpen) this.#idle.push(link);
       const isSuccess = response.status === 200 && response.headers.get("content-type") === MOUNT_TYPE;
       return {
-        result: isSuccess ? decodeMessage(response.body) : this.#errorIn(method, response),
+        result: isSuccess ? decodeMessage(response.body) : this.#errorIn(response),
         clusterId: response.headers.get(CLUSTER_HEADER),
         leads: response.headers.get(LEADS_HEADER) === "1",
       };
@@ -123,7 +123,7 @@ export class RemoteNode {
     return new Unreachable(method === "commit" ? "commit_unknown" : "timeout", message);
   }
 
-  #errorIn(method: MountMethod, { status, body }: LinkResponse): NodeError {
+  #errorIn({ status, body }: LinkResponse): NodeError {
     const { origin } = this.url;
     const error = parseError(body);
     if (error === undefined) {

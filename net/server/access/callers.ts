@@ -26,7 +26,6 @@ export function userOf(
  * whatever an internal procedure does, and a client with read permission can read a module's source code.
  */
 export function callerOf(principal: Principal, database: string): Caller {
-  // An older node forwards the principal of a signed token without its user.
   const { id, user = id === undefined ? "unknown" : null } = principal;
   const tenant = principal.grants.find((grant) => grant.tenant !== undefined && grant.database === database)
     ?.tenant;

@@ -41,7 +41,7 @@ const SCOPED_KEY = /\x1f[0-9a-f]{64}/;
 /**
  * Returns the idempotency key to store. Each end user has separate keys, which depend only on the subject and
  * therefore survive a token refresh. All other clients share a database's keys, so they can retry with a
- * rotated token or through an older node. Databases store these keys, so never change the encoding.
+ * rotated token. Databases store these keys, so never change the encoding.
  * @throws NodeError bad_request if another client sends a key in an end user's form
  */
 export function storedKey(principal: Principal, key: string): string {

@@ -108,8 +108,7 @@ export class TenantCreation {
       // A request that failed after its claim must not keep the tenant from being created.
       const request = { name, to: details.cluster!, ifUnused: true };
       await this.#node.fleetStep("hand_over", request, LIMITS.moveHoldMsMax).catch((error) => {
-        // An older leader keeps the name.
-        if (!(error instanceof NodeError) || error.code !== "bad_request") throw this.#failed(name, error);
+        throw this.#failed(name, error);
       });
     }
     if (state !== "unowned") return;

@@ -54,7 +54,6 @@ function toBadRequest(issue: Issue | undefined, input: unknown, at: Path): NodeE
   const { path, inner } = descend(issue, []);
   if (inner.code === "unrecognized_keys") {
     const field = formatPath([...at, ...path, inner.keys[0] ?? ""]);
-    // Do not change the prefix "Unknown field". Released clients rely on it to detect an older node.
     return new NodeError("bad_request", `Unknown field "${field}"`, { field, unrecognized: "field" });
   }
   const field = formatPath([...at, ...path]);

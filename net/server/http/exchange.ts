@@ -232,7 +232,7 @@ export class Exchange {
   }
 
   /**
-   * The `Idempotency-Key` header of an admin request. Release 0.3 accepted any value here, so a malformed key is
+   * The `Idempotency-Key` header of an admin request. A malformed key is
    * replaced with its hash. An empty value cannot identify a request, and is ignored with a warning.
    */
   get adminKey(): string | undefined {
@@ -340,9 +340,7 @@ export class Exchange {
     throw new NodeError(
       "fleet_refused",
       `Cannot ${action}: the request would cover only cluster ${view!.cluster}, but its fleet also has ` +
-        `${
-          others.map(({ name }) => name).join(", ")
-        }; use version 0.7 or later of the client or the walraft ` +
+        `${others.map(({ name }) => name).join(", ")}; use the client or the walraft ` +
         `command, or send the request to each cluster with the header ${SCOPE_HEADER}: cluster`,
     );
   }
@@ -397,7 +395,6 @@ export function indexHeader(index: LogIndex): string {
   return `walraft-index: ${index}`;
 }
 
-/** Do not change the phrase `"NAME" is not known`. Released clients rely on it to detect an older node. */
 function unknownQuery(name: string): NodeError {
   const { code, message, details } = badQuery(name, "is not known here");
   return new NodeError(code, message, { ...details, unrecognized: "query_parameter" });

@@ -32,7 +32,6 @@ export function matchRoute(method: string, given: string): RouteMatch {
 }
 
 export function unknownRoute(method: string, given: string): NodeError {
-  // Do not change the prefix "There is no /v1/". Released clients rely on it to detect an older node.
   const message = `There is no ${
     clip(withoutLastSlash(given, method))
   }; see /v1/openapi.json for the list of routes`;

@@ -103,7 +103,7 @@ async function pageOf(cluster: string, after: string, deps: CatalogDeps): Promis
     async (page) => await pageOfDifferingAccount(cluster, after, deps) ?? page,
     async (error) => {
       if (!isRejection(error)) throw error;
-      // Release 0.8 created an account in only one cluster.
+      // An account can be stored in only one cluster.
       const page = await clusters.call(cluster, "list", { after });
       if (page.names.some(isGranted) && !await lacksAccount(cluster, deps)) throw error;
       return { ...page, isUnreadable: true };

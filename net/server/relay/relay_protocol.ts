@@ -53,7 +53,7 @@ export interface RelayMethods {
   /** Returns the compatibility settings that apply to the database. */
   settings: Method<OfDatabase, OwnerCompatibility>;
 
-  // Release 0.8 lacks the following calls, which concern a whole cluster.
+  // The following calls concern a whole cluster.
   /** Returns whether the cluster serves the database. It never needs the fleet's store. */
   has: Method<OfDatabase, boolean>;
   /** Returns a log index that covers every acknowledged write. */

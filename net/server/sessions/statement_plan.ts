@@ -50,7 +50,7 @@ export const accessPlanOf: (sql: string) => AccessPlan = plannedByText((sql) => 
   const keyword = keywordOf(sql);
   const change = schemaStatementOf(sql);
   const changesOnlyTemporary = change?.schema === "temp" && change.type !== "trigger";
-  // An older leader would read this option from a comment in the client's SQL.
+  // The relay reads this option from a comment in the client's SQL.
   const changesRules = hasDqliteSetting({ sql, options: peerOptionsIn(sql) }, "ignore_check_constraints") ||
     concurrentSwitch(sql) !== undefined;
   return {

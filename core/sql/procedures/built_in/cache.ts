@@ -86,7 +86,7 @@ export const CACHE: BuiltInModule = {
       }
       tables.run(`DELETE FROM ${TABLE} WHERE ${fits}`, ...range);
       grow(tables, -Number(sum!.size));
-      // Drop the table if no entries remain, because a system table would prevent a downgrade.
+      // Drop the table if no entries remain.
       tables.run(`DELETE FROM ${TABLE} WHERE ${UNUSED_TOTAL}`);
       tables.close(CACHE_TABLE);
       return { count };

@@ -3,8 +3,6 @@
  *
  * - `expires_ms` is the earliest time at which an entry expires, or NULL if that is unknown.
  * - `used_ms` is the negated time before which no search begins.
- *
- * Release 0.7.0 ignores both. Entries that it stores are found by the next search.
  */
 import type { SystemTables } from "./built_in.ts";
 import { CACHE_TABLE } from "./cache_table.ts";

@@ -5,10 +5,7 @@ import { MISLEADING_ZONE } from "../../everyday/at_time_zone.ts";
 import type { SystemTable, SystemTables } from "./built_in.ts";
 import { nextCronTime } from "./cron_times.ts";
 
-/**
- * The timers that run on a cron schedule. They have their own table so that older nodes ignore them, instead of
- * running them at the wrong times.
- */
+/** The timers that run on a cron schedule. */
 export const CRON_TABLE: SystemTable = {
   name: "sqlite_walraft_cron",
   definition: `(module TEXT NOT NULL, procedure TEXT NOT NULL, cron TEXT NOT NULL, time_zone TEXT NOT NULL,
@@ -18,8 +15,8 @@ export const CRON_TABLE: SystemTable = {
 const { name: TABLE } = CRON_TABLE;
 
 /**
- * A FROM clause for the cron timers in effect. If an older node removes or replaces a module, it leaves the
- * module's rows behind. Such a node can store only contract 1.
+ * A FROM clause for the cron timers in effect. Release 0.3 left a module's rows behind when it removed
+ * or replaced the module, and could store only contract 1.
  */
 export const ACTIVE_CRON = `(SELECT * FROM ${TABLE}
   WHERE module IN (SELECT name FROM sqlite_walraft_modules WHERE facts ->> 'contract' > 1))`;

@@ -17,7 +17,7 @@ export const PRIORITY_MAX = 10;
  *
  * `is_new` is nonzero if no worker has taken the job since it was last added. A running job can have this
  * flag, because adding a unique job again creates a replacement in the same row. A value above 1 is the due
- * time of the replacement. Older versions treat such a value as 1.
+ * time of the replacement.
  */
 export const JOB_TABLE: SystemTable = {
   name: "sqlite_walraft_jobs",

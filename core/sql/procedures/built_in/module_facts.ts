@@ -111,7 +111,6 @@ export function internalOf({ procedures, internal = [] }: StoredFacts): readonly
 }
 
 /**
- * @param caller undefined if an older node forwarded the call
  * @throws NodeError forbidden if the procedure is internal and the caller may not run it
  */
 export function requireAccess(
@@ -120,10 +119,10 @@ export function requireAccess(
   caller: Caller | undefined,
 ): void {
   if (caller?.mayRunInternal === true || !internal.includes(procedure)) return;
-  const fix = caller === undefined
-    ? ", and the node that received the call runs an older version of walraft; upgrade that node"
-    : "; use a token with the write permission";
-  throw new NodeError("forbidden", `Cannot call ${module}.${procedure}: the procedure is internal${fix}`);
+  throw new NodeError(
+    "forbidden",
+    `Cannot call ${module}.${procedure}: the procedure is internal; use a token with the write permission`,
+  );
 }
 
 function isStringArray(value: unknown): value is readonly string[] {

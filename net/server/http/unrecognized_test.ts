@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appFixture, send } from "../../../tests/support/http_fixture.ts";
 
-Deno.test("errors for unrecognized requests name the part and keep the phrases that released clients match", async () => {
+Deno.test("errors for unrecognized requests name the part", async () => {
   const cases = [
     [{ method: "GET", target: "/v1/nonsense" }, "not_found", "route", /^There is no \/v1\//],
     [

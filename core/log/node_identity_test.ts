@@ -39,9 +39,17 @@ Deno.test("readNodeIdentity() rejects corrupt files and newer formats", () => {
   const disk = new SimDisk({ seed: 2 });
   const intact = { formatVersion: 1, ...IDENTITY };
   for (
-    const change of [{ nodeId: 0 }, { nodeId: "3" }, { state: "leader" }, { peers: [{ id: "1" }] }, {
-      clusterId: 1,
-    }, { formatVersion: 0 }, { peerVersions: { 1: "15" } }]
+    const change of [
+      { nodeId: 0 },
+      { nodeId: "3" },
+      { state: "leader" },
+      { peers: [{ id: "1" }] },
+      {
+        clusterId: 1,
+      },
+      { formatVersion: 0 },
+      { peerVersions: { 1: "15" } },
+    ]
   ) {
     put(disk, JSON.stringify({ ...intact, ...change }));
     assert.throws(() => readNodeIdentity(disk), DamageError);
@@ -62,7 +70,10 @@ Deno.test("every version of node.json opens, and is written as one that the last
     const identity = readNodeIdentity(disk)!;
     assert.deepEqual(identity, { ...IDENTITY, ...written === 5 && { formatVersion } });
     await writeNodeIdentity(disk, identity);
-    assert.equal(JSON.parse(new TextDecoder().decode(disk.contentOf(NODE_IDENTITY_PATH))).formatVersion, written);
+    assert.equal(
+      JSON.parse(new TextDecoder().decode(disk.contentOf(NODE_IDENTITY_PATH))).formatVersion,
+      written,
+    );
   }
 });
 

@@ -68,7 +68,7 @@ Deno.test("HardStateFile reports a base only when it is durable, and closes afte
   }]);
 });
 
-Deno.test("node.json keeps every field and feature, and a file with any invalid field is corrupt", async () => {
+Deno.test("node.json keeps every field, and a file with any invalid field is corrupt", async () => {
   const disk = new TracedDisk();
   const first = { clusterId: "id", entry: "{}", founders: [{ raftAddress: "a:1", birthId: "b" }] };
   const peers = [{ id: 2, raftAddress: "a:2" }];
@@ -81,14 +81,10 @@ Deno.test("node.json keeps every field and feature, and a file with any invalid 
     birthId: "b",
     first,
   } as const;
-  for (const features of [{}, { hasOwnTables: true }]) {
-    for (const more of [{}, { hasNewEntries: true }, { isInFleet: true }]) {
-      await writeNodeIdentity(disk, { ...identity, ...features, ...more });
-      disk.putFile("node.json.tmp", new Uint8Array(1));
-      deepStrictEqual([readNodeIdentity(disk), disk.list("")], [{ ...identity, ...features, ...more }, [
-        "node.json",
-      ]]);
-    }
+  for (const more of [{}, { formatVersion: 5, peerVersions: { 2: 15 } }]) {
+    await writeNodeIdentity(disk, { ...identity, ...more });
+    disk.putFile("node.json.tmp", new Uint8Array(1));
+    deepStrictEqual([readNodeIdentity(disk), disk.list("")], [{ ...identity, ...more }, ["node.json"]]);
   }
   const stored = JSON.parse(new TextDecoder().decode(readWholeFile(disk, "node.json")));
   const read = (change: object) => {
@@ -96,7 +92,7 @@ Deno.test("node.json keeps every field and feature, and a file with any invalid 
     return readNodeIdentity(disk);
   };
   strictEqual(read({ state: "joining", nodeId: 0 })?.nodeId, 0);
-  throws(() => read({ formatVersion: 5 }), { name: "UnknownFormatError" });
+  throws(() => read({ formatVersion: 6 }), { name: "UnknownFormatError" });
   const withEachField = (value: object) => Object.keys(value).map((field) => ({ ...value, [field]: true }));
   for (
     const change of [

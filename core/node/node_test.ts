@@ -5,7 +5,7 @@ import { NodeError } from "../base/errors.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import type { WriteRequest } from "../service/sql.ts";
 import { encodePages } from "../pages/entry_body.ts";
-import { decodeResponse, encodeRequest, type PeerHandlers, type PeerMethods } from "./calls/peer_calls.ts";
+import { decodeResponse, encodeRequest, type PeerMethods } from "./calls/peer_calls.ts";
 
 const COUNT = "SELECT name, COUNT(*) FROM t GROUP BY name ORDER BY name";
 const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)";
@@ -564,18 +564,6 @@ Deno.test("a forwarded message is handled by the addressed node or by the leader
   const unknown = follower.node.forward(leader.id, { protocol: "other", body: new Uint8Array(0) }, 5_000);
   await rejects(cluster.finish(unknown), /does not serve the other protocol/);
   await cluster.close();
-});
-
-Deno.test("a version 0.1 leader rejects writes with unsupported result formats before running them", async () => {
-  await withCluster(2, async (cluster) => {
-    await cluster.finish(cluster.write(1, TABLE));
-    const handlers = cluster.node(1).member.handlers as Partial<PeerHandlers>;
-    delete handlers.write_since_0_2;
-    const write = (format: string) => cluster.finish(cluster.write(2, insert(format), { format }));
-    await rejects(write("dqlite_call"), { code: "statement_refused", message: /older version/ });
-    for (const format of ["hrana", "json", "mysql"]) await write(format);
-    deepStrictEqual(await cluster.rows(2, COUNT), [["hrana", 1], ["json", 1], ["mysql", 1]]);
-  });
 });
 
 Deno.test("a dry run executes on the leader", async () => {

@@ -1,4 +1,3 @@
-import { NodeError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Commit } from "../group/final_call.ts";
 import type { LeaderCalls } from "../group/group_calls.ts";
@@ -45,4 +44,3 @@ async function swap(
   await calls.atLeader("rollback_check", { name, keepAs }, clock.nowMs() + timeoutMs);
   return await past.restore(name, { asOf: target, replace: true, timeoutMs }, commit, { keepAs });
 }
-

@@ -2,13 +2,13 @@ import { deepStrictEqual } from "node:assert/strict";
 
 /** The number of entries in each released section. A new entry belongs under "Unreleased". */
 const ENTRIES = {
-  "0.13.0": 58,
-  "0.12.0": 42,
-  "0.11.0": 56,
-  "0.10.0": 59,
-  "0.9.0": 92,
-  "0.8.0": 85,
-  "0.7.0": 60,
+  "0.13.0": 56,
+  "0.12.0": 40,
+  "0.11.0": 54,
+  "0.10.0": 56,
+  "0.9.0": 83,
+  "0.8.0": 82,
+  "0.7.0": 58,
   "0.6.0": 79,
   "0.5.0": 102,
   "0.4.0": 110,

@@ -1,5 +1,5 @@
 /** Checks that no golden file has changed since the first release that included it. */
-import { ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { RELEASES, releaseStep } from "../cluster/older_program.ts";
 
@@ -20,6 +20,20 @@ function goldenFiles(root: string): Map<string, string> {
   return found;
 }
 
+/** Returns the names that both files of `name hex` lines have, but with different frames. */
+function changedFrames(then: string, now: string): string[] {
+  const framesOf = (file: string): Map<string, string> =>
+    new Map(
+      new TextDecoder().decode(Uint8Array.fromHex(file)).split("\n").map((
+        line,
+      ) => [line.split(" ")[0]!, line]),
+    );
+  const present = framesOf(now);
+  return [...framesOf(then)].filter(([name, line]) => (present.get(name) ?? line) !== line).map(([name]) =>
+    name
+  );
+}
+
 Deno.test("released golden files are unchanged, except for appended frames", async (test) => {
   const present = goldenFiles(PRESENT);
   const known = new Set<string>();
@@ -30,10 +44,10 @@ Deno.test("released golden files are unchanged, except for appended frames", asy
       for (const [path, bytes] of released) {
         if (known.has(path)) continue;
         known.add(path);
-        // Only the last release shares a cluster with this one, so the frames of earlier protocols may go.
-        if (path.includes("/wire_") && !present.has(path)) continue;
-        const now = present.get(path) ?? "missing";
-        strictEqual(path.endsWith(".hex") ? now.slice(0, bytes.length) : now, bytes, path);
+        const now = present.get(path);
+        // A protocol may lose the frames that only releases before the last one sent.
+        if (/\/(wire|dqlite)_/.test(path)) deepStrictEqual(changedFrames(bytes, now ?? ""), [], path);
+        else strictEqual(path.endsWith(".hex") ? now?.slice(0, bytes.length) : now, bytes, path);
       }
     });
   }

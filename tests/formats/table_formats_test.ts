@@ -17,9 +17,9 @@ for (const version of ["v1", "v2"]) {
     const pages = MemoryPages.fromFile(golden(`${version}/idempotency.db`), 1);
     const database = await SqlDatabase.open({ pages });
     const write = job("INSERT INTO t VALUES ('once') RETURNING a, 1.5 AS r");
-      const [result] = database.runBatch([{ ...write, idempotencyKey: "order-1" }]).results;
-      ok(result!.ok && result!.replayed && !result!.wrote);
-      deepEqual(decodeJson(result!.fields.bytes).rows, [["once", 1.5]]);
+    const [result] = database.runBatch([{ ...write, idempotencyKey: "order-1" }]).results;
+    ok(result!.ok && result!.replayed && !result!.wrote);
+    deepEqual(decodeJson(result!.fields.bytes).rows, [["once", 1.5]]);
   });
 }
 

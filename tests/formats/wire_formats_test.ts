@@ -4,7 +4,7 @@
  * files only for the layouts that it changed.
  * `deno test -A tests/formats/wire_formats_test.ts -- --update` adds lines for new frames.
  */
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal } from "node:assert/strict";
 import { encode } from "@msgpack/msgpack";
 import { assertDefined } from "../../core/base/assert.ts";
 import { encodeFailure, encodeRequest, encodeResponse } from "../../net/peer/wire/call_codec.ts";
@@ -34,7 +34,6 @@ import { decodeMessage, encodeMessage } from "../../net/peer/wire/message_codec.
 import { makeProof } from "../../net/peer/wire/proof.ts";
 import { SealedReader, Sealer } from "../../net/peer/wire/sealing.ts";
 import { deriveKeys } from "../../net/peer/wire/session_keys.ts";
-import { SPOKEN_VERSIONS } from "../../net/peer/wire/version.ts";
 import {
   decodeResponse as decodeBody,
   encodeRequest as encodeCall,
@@ -151,7 +150,11 @@ const CALLS: readonly Golden[] = [
     "raise_format",
     { timeoutMs: 250, request: { version: 5 }, hasOptions: true },
     ({ request, timeoutMs }) =>
-      encodeRequest({ id: 306, method: "raise_format", body: encodeCall<"raise_format">(request, timeoutMs) }),
+      encodeRequest({
+        id: 306,
+        method: "raise_format",
+        body: encodeCall<"raise_format">(request, timeoutMs),
+      }),
     (frame) => decodeBody(decodeRequest(frame).body),
   ),
 ];
@@ -379,7 +382,9 @@ const DESCRIBED_MOVES = [
 
 const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v1/wire_opening.hex": OPENING,
-  "v2/wire_messages.hex": MESSAGES.map((message) => golden(message.kind, message, encodeMessage, decodeMessage)),
+  "v2/wire_messages.hex": MESSAGES.map((message) =>
+    golden(message.kind, message, encodeMessage, decodeMessage)
+  ),
   "v3/wire_sealed.hex": [sealedPing("dialler"), sealedPing("listener")],
   "v4/wire_opening.hex": [HELLO_WITH_ADDRESS],
   "v8/wire_counters.hex": [COUNTED_FAILURE],

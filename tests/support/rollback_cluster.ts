@@ -1,6 +1,5 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import type { LogIndex, NodeId } from "../../core/base/ids.ts";
-import { readNodeIdentity } from "../../core/log/node_identity.ts";
 import type { RollbackOptions, RollbackResponse } from "../../core/service/databases.ts";
 import { NodeCluster, type NodeTuning } from "./node_cluster.ts";
 

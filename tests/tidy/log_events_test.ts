@@ -3,9 +3,6 @@ import { LOG_EVENTS } from "../../core/base/monitoring/log_events.ts";
 import { isTestRun } from "./import_rules.ts";
 import { repositoryFiles } from "./repository_files.ts";
 
-/** Released names that no code logs anymore. */
-const RETIRED: readonly string[] = ["engine_kept"];
-
 // The release test reads the table of events, so it cannot notice that the last use of an event was removed.
 Deno.test("the source uses every event in the table", async () => {
   const used = new Set<string>();
@@ -13,5 +10,5 @@ Deno.test("the source uses every event in the table", async () => {
     if (!/^(core|net)\/.*\.ts$/.test(path) || isTestRun(path)) continue;
     for (const [, name] of text.matchAll(/"([a-z_]+)"/g)) used.add(name!);
   }
-  deepEqual(Object.keys(LOG_EVENTS).filter((name) => !used.has(name)), RETIRED);
+  deepEqual(Object.keys(LOG_EVENTS).filter((name) => !used.has(name)), []);
 });

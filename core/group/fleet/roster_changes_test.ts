@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { FleetClusters } from "../../../tests/support/fleet_clusters.ts";
 
 const COUNT = "SELECT count(*) FROM t";

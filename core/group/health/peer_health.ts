@@ -1,4 +1,3 @@
-import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "../members/known_members.ts";

@@ -5,8 +5,10 @@ import { PEER_VERSIONS } from "../../base/versions.ts";
 import { readNodeIdentity } from "../../log/node_identity.ts";
 import { encodeRequest } from "../../node/calls/peer_calls.ts";
 
-const allow = (cluster: NodeCluster, id: number) => cluster.finish(cluster.node(id).allowNewFormats("A test"));
-const lastIndexOf = (cluster: NodeCluster, id: number) => cluster.node(id).member.group.options.log.lastIndex();
+const allow = (cluster: NodeCluster, id: number) =>
+  cluster.finish(cluster.node(id).allowNewFormats("A test"));
+const lastIndexOf = (cluster: NodeCluster, id: number) =>
+  cluster.node(id).member.group.options.log.lastIndex();
 const ready = (cluster: NodeCluster, ...ids: number[]) =>
   cluster.until(() => ids.every((id) => cluster.node(id).isReady()));
 
@@ -42,11 +44,17 @@ Deno.test("new formats are refused while any node last ran the last release, and
   cluster.network.versions.set(3, PEER_VERSIONS.min);
   await cluster.restart(3);
   await ready(cluster, 3);
-  const refusal = { code: "statement_refused", message: /^A test requires .* node 3 last ran an older version/ };
+  const refusal = {
+    code: "statement_refused",
+    message: /^A test requires .* node 3 last ran an older version/,
+  };
   await rejects(allow(cluster, 2), refusal);
   await restartWithoutThird(cluster);
   await rejects(allow(cluster, 2), refusal);
-  cluster.leader!.node.member.options.recorded.setPeerVersions({ 1: PEER_VERSIONS.max, 2: PEER_VERSIONS.max });
+  cluster.leader!.node.member.options.recorded.setPeerVersions({
+    1: PEER_VERSIONS.max,
+    2: PEER_VERSIONS.max,
+  });
   await rejects(allow(cluster, 2), /node 3 has not connected since this node was upgraded/);
   deepStrictEqual(raised(cluster), []);
 
@@ -71,7 +79,9 @@ Deno.test("a node that returns on the last release receives no entry, snapshot o
   await cluster.boot(3);
   const before = lastIndexOf(cluster, 3);
   // The last writes compact the log.
-  for (let i = 0; i < 30; i++) await cluster.execute("REPLACE INTO t (rowid, a) VALUES (1, randomblob(100000))");
+  for (let i = 0; i < 30; i++) {
+    await cluster.execute("REPLACE INTO t (rowid, a) VALUES (1, randomblob(100000))");
+  }
   await cluster.advance(2_000);
   ok(cluster.leader!.node.member.group.options.log.firstIndex() > before);
   deepStrictEqual([lastIndexOf(cluster, 3), raised(cluster)], [before, [1, 2]]);
@@ -102,7 +112,10 @@ Deno.test("a node stores nothing from a raised leader before it is raised itself
   deepStrictEqual([lastIndexOf(cluster, 3), raised(cluster)], [before, [1, 2]]);
   const snapshot = encodeRequest<"snapshot_begin">({ member: 3, atLeast: 0, hasForgotten: false }, 1_000);
   const caller = { id: 3, version: PEER_VERSIONS.max };
-  await rejects(cluster.finish(cluster.node(1).member.onCall(caller, "snapshot_begin", snapshot)), /not confirmed/);
+  await rejects(
+    cluster.finish(cluster.node(1).member.onCall(caller, "snapshot_begin", snapshot)),
+    /not confirmed/,
+  );
   ok(lastIndexOf(cluster, 2) > before, "node 3 could still win an election");
 
   cluster.crash(1);

@@ -1,7 +1,6 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { membershipOf } from "../../../tests/support/raft_node.ts";
-import { MemberVersions } from "./member_versions.ts";
 import { encodeMembership, type Membership } from "../../raft/membership.ts";
 import { KnownMembers } from "./known_members.ts";
 
@@ -62,13 +61,13 @@ Deno.test("KnownMembers uses the last known peers until the log contains a membe
 });
 
 Deno.test("a node follows a leader that joined while it was down", async () => {
-    const cluster = await NodeCluster.start(3);
-    cluster.crash(3);
-    await cluster.add(4);
-    await cluster.until(() => metric(cluster.node(1), "voters") === 4);
-    await cluster.finish(cluster.node(1).transferLeadership(4, 10_000));
-    await cluster.boot(3);
-    await cluster.until(() => cluster.node(3).isReady(), 50);
-    strictEqual(cluster.leader?.id, 4);
-    await cluster.close();
-  });
+  const cluster = await NodeCluster.start(3);
+  cluster.crash(3);
+  await cluster.add(4);
+  await cluster.until(() => metric(cluster.node(1), "voters") === 4);
+  await cluster.finish(cluster.node(1).transferLeadership(4, 10_000));
+  await cluster.boot(3);
+  await cluster.until(() => cluster.node(3).isReady(), 50);
+  strictEqual(cluster.leader?.id, 4);
+  await cluster.close();
+});

@@ -3,7 +3,6 @@ import { deployment } from "../../../tests/support/module_text.ts";
 import { CALL_MS, MountedFile, mountRequest, mountsOf } from "../../../tests/support/mounted_file.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 
 const TAKEN = { code: "database_mounted", message: /web1 has mounted/ };

@@ -1,6 +1,5 @@
 import type { Driver } from "../driver.ts";
 import type { GroupContext } from "../group_context.ts";
-import type { MemberVersions } from "../members/member_versions.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { ReadGate } from "../reads/read_gate.ts";
 import type { SystemTableList } from "../system_tables/system_table_list.ts";

@@ -15,7 +15,6 @@ import {
 } from "../../../tests/support/mounted_file.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { MountRecord, MountRequest } from "../../service/mounts.ts";
 import type { MountDeps } from "./mount_deps.ts";

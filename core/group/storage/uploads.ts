@@ -194,7 +194,6 @@ function oneAtATime(name: string): NodeError {
   );
 }
 
-
 async function writeChunks(
   file: DiskFile,
   chunks: AsyncIterable<Uint8Array>,

@@ -5,7 +5,6 @@ import { NodeError } from "../../base/errors.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { NodeId } from "../../base/ids.ts";
 import type { WriteResponse } from "../../service/sql.ts";
-import { readNodeIdentity } from "../../log/node_identity.ts";
 
 const SHOP = JSON.stringify({
   name: "shop",
@@ -90,7 +89,6 @@ Deno.test("the leader removes stale rows from the list", async () => {
   deepStrictEqual(await cluster.rows(1, "SELECT id FROM sqlite_walraft_jobs"), [[2]]);
   await cluster.close();
 });
-
 
 Deno.test("the settings database rejects modules", async () => {
   const cluster = await NodeCluster.start(1);

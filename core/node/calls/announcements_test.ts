@@ -2,7 +2,6 @@ import { deepStrictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { membershipOf } from "../../../tests/support/raft_node.ts";
 import type { Driver } from "../../group/driver.ts";
-import { MemberVersions } from "../../group/members/member_versions.ts";
 import type { Membership } from "../../raft/membership.ts";
 import type { Role } from "../../raft/output.ts";
 import type { MemberCalls } from "./member_calls.ts";

@@ -1,7 +1,6 @@
 import { deepStrictEqual, equal } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { CREDENTIAL_CHECK } from "../../base/checked_credential.ts";
-import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { credentialCheck } from "./credential_checks.ts";
 

@@ -1,6 +1,5 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
-import { PEER_FEATURES } from "../../base/peer_features.ts";
 import { optionsFromComments, optionsToComments } from "./option_comments.ts";
 import { encodeExactly } from "./peer_calls.ts";
 
@@ -31,7 +30,9 @@ Deno.test("a leader takes a follower's options from their field, and from commen
   for (let run = 0; run < 5; run++) {
     await cluster.finish(cluster.write(2, sql, { statements: [{ sql, options, parameters: [] }] }));
   }
-  for (const text of [sql, COMMENTED]) await rejects(cluster.execute(text, "main", 2), { code: "constraint_failed" });
+  for (const text of [sql, COMMENTED]) {
+    await rejects(cluster.execute(text, "main", 2), { code: "constraint_failed" });
+  }
 
   // Remove after 0.14.
   const statements = [{ sql: COMMENTED, parameters: [] }];

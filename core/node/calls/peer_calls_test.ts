@@ -1,13 +1,6 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { NodeError } from "../../base/errors.ts";
 import type { Caller } from "../../base/ports.ts";
-import {
-  decodeResponse,
-  encodeRequest,
-  isUnknownCall,
-  type PeerHandlers,
-  servePeerCall,
-} from "./peer_calls.ts";
+import { decodeResponse, encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
 
 Deno.test("servePeerCall() preserves every type of parameter and response", async () => {
   const integers = [1, -1, 2 ** 40, 2 ** 53 - 1, 9_223_372_036_854_775_807n];
@@ -42,4 +35,3 @@ Deno.test("servePeerCall() rejects unknown methods, including inherited object p
     });
   }
 });
-

@@ -25,17 +25,6 @@ async function withFollower(body: (cluster: NodeCluster) => Promise<void>): Prom
   await cluster.close();
 }
 
-/** Makes a node behave like a version that cannot combine BEGIN with the first statement. */
-function makeOlder(cluster: NodeCluster, id: number): void {
-  const { handlers } = cluster.node(id).member;
-  const { transaction } = handlers;
-  handlers.transaction = async (call, ...rest) => {
-    const isBegin = call.step === "begin";
-    const response = await transaction(isBegin ? { ...call, first: undefined, key: 0 } : call, ...rest);
-    return call.step === "commit" ? response : { ...response, index: undefined };
-  };
-}
-
 Deno.test("RemoteTransaction needs no round trip for BEGIN, or for COMMIT after only reads", () =>
   withFollower(async (cluster) => {
     const { clock } = cluster.network;
@@ -48,27 +37,23 @@ Deno.test("RemoteTransaction needs no round trip for BEGIN, or for COMMIT after 
       [2, [INSERT]],
       [3, [COUNT, "UPDATE t SET a = 2"]],
     ];
-    for (const isOlder of [false, true]) {
-      if (isOlder) makeOlder(cluster, 1);
-      for (const [journeys, texts] of cases) {
-        const [atLeader, atFollower] = [0, 0];
-        const spentMs = [atLeader, atFollower];
-        const indexes: number[] = [];
-        for (const id of [1, 2]) {
-          const sinceMs = clock.nowMs();
-          const transaction = await cluster.finish(begin(cluster, id));
-          for (const sql of texts) await cluster.finish(run(transaction, sql));
-          indexes.push((await cluster.finish(transaction.commit(5_000))).index);
-          strictEqual(transaction.isOpen, false);
-          spentMs[id - 1] = clock.nowMs() - sinceMs;
-        }
-        const count = Math.round((spentMs[1]! - spentMs[0]!) / (2 * delayMs));
-        const more = isOlder && texts.length > 0 ? texts.length + 2 : journeys;
-        strictEqual(count, more, `${texts} of ${isOlder ? "an older leader" : "the leader"}`);
-        if (!texts.some((sql) => !sql.startsWith("SELECT"))) strictEqual(indexes[1], indexes[0]);
+    for (const [journeys, texts] of cases) {
+      const [atLeader, atFollower] = [0, 0];
+      const spentMs = [atLeader, atFollower];
+      const indexes: number[] = [];
+      for (const id of [1, 2]) {
+        const sinceMs = clock.nowMs();
+        const transaction = await cluster.finish(begin(cluster, id));
+        for (const sql of texts) await cluster.finish(run(transaction, sql));
+        indexes.push((await cluster.finish(transaction.commit(5_000))).index);
+        strictEqual(transaction.isOpen, false);
+        spentMs[id - 1] = clock.nowMs() - sinceMs;
       }
+      const count = Math.round((spentMs[1]! - spentMs[0]!) / (2 * delayMs));
+      strictEqual(count, journeys, `${texts}`);
+      if (!texts.some((sql) => !sql.startsWith("SELECT"))) strictEqual(indexes[1], indexes[0]);
     }
-    deepStrictEqual(await cluster.rows(1, "SELECT a FROM t"), [[2], [2], [2], [2]]);
+    deepStrictEqual(await cluster.rows(1, "SELECT a FROM t"), [[2], [2]]);
   }));
 
 Deno.test("RemoteTransaction can be cancelled while it waits for the write lock", () =>

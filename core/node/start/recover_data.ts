@@ -146,7 +146,7 @@ export async function recoverData(
 ): Promise<string> {
   const { store, segments } = remains;
   const clusterId = drawSuccessorId(remains.identity.clusterId, random);
-  const identity = { ...remains.identity, clusterId, peers: [] };
+  const identity = { ...remains.identity, clusterId, peers: [], peerVersions: {} };
   DiskReserve.remove(disk);
   // Change the identity first. The data copied below may be uncommitted and must never reach the old cluster.
   await writeNodeIdentity(disk, { ...identity, state: "recovering" });

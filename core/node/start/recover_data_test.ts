@@ -55,7 +55,14 @@ Deno.test("recoverData() turns a surviving node into a single-node cluster with 
   ok(isSuccessor(clusterId, before!.clusterId), "the new cluster may continue the archive");
   const { birthId: _, ...identity } = assertDefined(readNodeIdentity(disk), "identity");
   const { raftAddress } = assertDefined(before, "identity before");
-  deepStrictEqual(identity, { clusterId, nodeId: 2, state: "member", peers: [], raftAddress });
+  deepStrictEqual(identity, {
+    clusterId,
+    nodeId: 2,
+    state: "member",
+    peers: [],
+    peerVersions: {},
+    raftAddress,
+  });
   await cluster.boot(2);
   await cluster.until(() => cluster.node(2).isReady());
   deepStrictEqual(await cluster.rows(2, "SELECT count(*) FROM t"), [[30]]);

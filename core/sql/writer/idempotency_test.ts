@@ -155,9 +155,11 @@ async function openWithPlainKeys(): Promise<SqlDatabase> {
   try {
     Deno.writeFileSync(file, before.pages.toFile(before.pages.tip));
     const older = new DatabaseSync(`${file}-plain`);
-    older.exec(`ATTACH '${file}' AS new; CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t SELECT * FROM new.t;
+    older.exec(
+      `ATTACH '${file}' AS new; CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t SELECT * FROM new.t;
       ${KEY_TABLES.plain.sql}; ${KEY_TABLES.plain.index.sql};
-      INSERT INTO walraft_idempotency SELECT * FROM new.sqlite_walraft_idempotency`);
+      INSERT INTO walraft_idempotency SELECT * FROM new.sqlite_walraft_idempotency`,
+    );
     older.close();
     return await SqlDatabase.open({ pages: MemoryPages.fromFile(Deno.readFileSync(`${file}-plain`), 1) });
   } finally {
@@ -403,7 +405,6 @@ Deno.test("a response that exceeds the result limit only in the client's format 
   assert.equal(codeOf(() => database.execute(INSERT, ["\x01".repeat(1_000)], options)), "result_too_large");
   assert.deepEqual(database.execute("SELECT count(*) FROM t").rows, [[0]]);
 });
-
 
 Deno.test("request hashes are equal for equivalent values and differ otherwise", () => {
   const hash = (kind: "execute" | "batch", sql: string, parameters: SqlParameters) =>

@@ -10,8 +10,7 @@ Deno.test("the main thread expires a few small keys, and leaves large responses 
     const db = await SqlDatabase.open();
     db.execute("CREATE TABLE t (a)");
     let writes = 0;
-    const write = (size = 1) =>
-      db.execute(INSERT, [size], { idempotencyKey: `key ${writes++}` });
+    const write = (size = 1) => db.execute(INSERT, [size], { idempotencyKey: `key ${writes++}` });
     const count = (table: string) => Number(db.execute(`SELECT count(*) FROM ${table}`).rows![0]![0]);
     while (writes < 50) write(bytes);
     for (let hour = 1; hour < LIMITS.idempotencyKeyHours; hour++) {

@@ -17,7 +17,7 @@ const bundle = async (name: string): Promise<string> =>
     name,
     ...await bundleModule(fileURLToPath(new URL(`../../../tests/support/${name}.ts`, import.meta.url))),
   });
-const [NOTES, ORDERS] = await Promise.all([bundle("notes"), bundle("orders")]);
+const NOTES = await bundle("notes");
 
 const failureOf = <E = WalraftError>(call: Promise<unknown>): Promise<E> =>
   call.then(() => assert.fail("the call succeeded"), (error) => error);
@@ -114,7 +114,6 @@ Deno.test("a cluster passes the user, protects internal procedures and forwards 
   assert.deepEqual(await cluster.rows(2, "SELECT text FROM note"), [["purged by undefined"]]);
   await cluster.close();
 });
-
 
 Deno.test("a bundle needs contract 2 only if it uses a feature of that contract", async () => {
   const directory = await Deno.makeTempDir({ prefix: "walraft-callers-" });

@@ -70,7 +70,6 @@ interface Case {
 
 const SECRET = { dialler: { secret: "s" }, listener: { secrets: ["s"] } } as const;
 
-
 const join = { channel: "join", identity: { clusterId: "", nodeId: 0 }, targetId: 0 } as const;
 const TOO_NEW = PEER_VERSIONS.max + 1;
 
@@ -109,10 +108,26 @@ const MATRIX: readonly Case[] = [
   { title: "no node id", dialler: { identity: { clusterId: "blue", nodeId: 0 } }, refusal: "target" },
   { title: "newer listener", listener: { versions: { min: 1, max: TOO_NEW } } },
   { title: "newer dialer", dialler: { versions: { min: 1, max: TOO_NEW } } },
-  { title: "older listener", listener: { versions: { min: 1, max: PEER_VERSIONS.min } }, version: PEER_VERSIONS.min },
-  { title: "listener too old", listener: { versions: { min: 1, max: PEER_VERSIONS.min - 1 } }, refusal: "version" },
-  { title: "older dialer", dialler: { versions: { min: 1, max: PEER_VERSIONS.min } }, version: PEER_VERSIONS.min },
-  { title: "dialer too old", dialler: { versions: { min: 1, max: PEER_VERSIONS.min - 1 } }, refusal: "version" },
+  {
+    title: "older listener",
+    listener: { versions: { min: 1, max: PEER_VERSIONS.min } },
+    version: PEER_VERSIONS.min,
+  },
+  {
+    title: "listener too old",
+    listener: { versions: { min: 1, max: PEER_VERSIONS.min - 1 } },
+    refusal: "version",
+  },
+  {
+    title: "older dialer",
+    dialler: { versions: { min: 1, max: PEER_VERSIONS.min } },
+    version: PEER_VERSIONS.min,
+  },
+  {
+    title: "dialer too old",
+    dialler: { versions: { min: 1, max: PEER_VERSIONS.min - 1 } },
+    refusal: "version",
+  },
   { title: "dialer too new", dialler: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
   { title: "listener too new", listener: { versions: { min: TOO_NEW, max: TOO_NEW } }, refusal: "version" },
   { title: "join", dialler: join },
@@ -173,7 +188,6 @@ Deno.test("Handshake speaks the newest common version", () => {
 });
 
 const withSecret = { ...listener, secrets: ["s"] };
-
 
 Deno.test("DiallerHandshake rejects a listener that skips the proof", () => {
   const one = new DiallerHandshake({ ...dialler, secret: "s" });

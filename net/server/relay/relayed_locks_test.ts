@@ -24,7 +24,6 @@ Deno.test("a node that hangs in the owner does not delay the release of a blocke
   equal(await fleet.finish(sent), "ok");
 });
 
-
 Deno.test("a read lock on another cluster's table fails only the queries that read it", async () => {
   await using fixture = await RelayFleet.start({ a: 1, b: 1 });
   for (const table of ["author", "visit"]) {

@@ -6,7 +6,7 @@ import { readOptionFile } from "../common/special_files.ts";
 import type { CommandContext } from "./command.ts";
 import { runCommandLine } from "./command_line.ts";
 import { type Input, type Output, ReaderGone } from "./terminal/output.ts";
-import { visibleLines } from "../common/table_format.ts";
+import { visibleLines } from "../common/visible_text.ts";
 import { installedCommand, selfCommand } from "./self_command.ts";
 
 /** How often to check whether the launcher has been killed. */

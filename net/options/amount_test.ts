@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { formatDuration, formatSize, parseDuration, parseSize } from "./amount.ts";
+import { formatDuration, formatSize, parseDurationOption, parseSize } from "./amount.ts";
 
-Deno.test("parseDuration() requires a unit except for 0", () => {
+Deno.test("parseDurationOption() requires a unit except for 0", () => {
   const cases: readonly (readonly [string, number | undefined])[] = [
     ["0", 0],
     ["0s", 0],
@@ -21,7 +21,7 @@ Deno.test("parseDuration() requires a unit except for 0", () => {
     ["1week", undefined],
     ["99999999999999d", undefined],
   ];
-  for (const [text, milliseconds] of cases) assert.equal(parseDuration(text), milliseconds, text);
+  for (const [text, milliseconds] of cases) assert.equal(parseDurationOption(text), milliseconds, text);
 });
 
 Deno.test("parseSize() accepts bytes and binary units", () => {
@@ -48,7 +48,7 @@ Deno.test("parseSize() accepts bytes and binary units", () => {
 Deno.test("formatted durations and sizes round-trip", () => {
   fc.assert(fc.property(fc.maxSafeNat(), fc.constantFrom(1, 1_000, 3_600_000, 1024, 2 ** 30), (n, factor) => {
     const value = Number.isSafeInteger(n * factor) ? n * factor : n;
-    assert.equal(parseDuration(formatDuration(value)), value);
+    assert.equal(parseDurationOption(formatDuration(value)), value);
     assert.equal(parseSize(formatSize(value)), value);
   }));
   assert.deepEqual([formatDuration(5_400_000), formatDuration(0), formatDuration(61_000)], [

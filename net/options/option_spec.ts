@@ -1,5 +1,5 @@
 /** Describes options as data, so that help, flags, environment variables and the config file always agree. */
-import { formatDuration, formatSize, parseDuration, parseSize } from "./amount.ts";
+import { formatDuration, formatSize, parseDurationOption, parseSize } from "./amount.ts";
 import { UsageError } from "../common/usage_error.ts";
 
 interface BaseSpec {
@@ -157,7 +157,7 @@ export function readOptionValue(spec: OptionSpec, given: unknown, origin: string
       return reject(`a whole number from ${spec.min} to ${spec.max}${allowsAuto ? ', or "auto"' : ""}`);
     }
     case "duration": {
-      const value = parseDuration(written(given));
+      const value = parseDurationOption(written(given));
       if (value !== undefined && value >= spec.min && value <= spec.max) return value;
       const bounds = `from ${formatDuration(spec.min)} to ${formatDuration(spec.max)}`;
       return reject(`a duration ${bounds} with a unit (ms, s, m, h, d), such as 30s or 24h`);

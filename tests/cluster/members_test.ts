@@ -1,5 +1,5 @@
 import { deepStrictEqual, fail, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { runStatus } from "../../net/cli/admin/status.ts";
+import { runStatus } from "../../net/cli/admin/run_status.ts";
 import { capturedContext } from "../support/captured_context.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";

@@ -1,4 +1,4 @@
-import { runStatus } from "../../net/cli/admin/status.ts";
+import { runStatus } from "../../net/cli/admin/run_status.ts";
 import { fetchFrom } from "../../net/embedded/app_fetch.ts";
 import { createApp } from "../../net/server/http/app.ts";
 import { capturedContext } from "./captured_context.ts";

@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
-import { formatStatus } from "../../../net/cli/admin/status.ts";
+import { formatStatus } from "../../../net/cli/admin/run_status.ts";
 import { readNames } from "../../../net/console/sql/read_names.ts";
 import { ArchivingCluster } from "../../../tests/support/archiving_cluster.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";

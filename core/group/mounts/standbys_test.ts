@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { formatStatus } from "../../../net/cli/admin/status.ts";
+import { formatStatus } from "../../../net/cli/admin/run_status.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import {
   CALL_MS,

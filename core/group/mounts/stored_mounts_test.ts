@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
-import { formatActivity } from "../../../net/cli/admin/activity.ts";
+import { formatActivity } from "../../../net/cli/admin/activity_text.ts";
 import { formatMounts, readMounts, toMountJson } from "../../../net/cli/admin/mount_status.ts";
 import { describeLag, describeUnnamed, readStoredMounts } from "../../../net/client/cluster/mount_report.ts";
 import { grantedNode } from "../../../net/server/access/granted_node.ts";

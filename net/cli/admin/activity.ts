@@ -1,12 +1,8 @@
-import { describeMountActivity } from "../../client/cluster/mount_report.ts";
-import type { Activity, CancelOutcome } from "../../client/mod.ts";
+import type { CancelOutcome } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { alignTable, visible } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
-import { describeState } from "../terminal/statement_progress.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import { formatStatistics } from "./statistics_text.ts";
 
 const OUTCOMES: Readonly<Record<CancelOutcome, string>> = {
   cancelled: "was cancelled",
@@ -55,11 +51,13 @@ a number far above "rows" suggests a missing index. Each list shows ten entries,
       const report = await (database === undefined ? client : client.database(database)).statistics({
         signal,
       });
+      const { formatStatistics } = await import("./statistics_text.ts");
       output.stdout(json ? formatJson(report) : formatStatistics(report));
       return EXIT.ok;
     }
     if (cancel === undefined) {
       const activity = await client.database(database).activity({ signal });
+      const { formatActivity } = await import("./activity_text.ts");
       output.stdout(json ? formatJson(activity) : formatActivity(activity, output.columns));
       return EXIT.ok;
     }
@@ -68,19 +66,3 @@ a number far above "rows" suggests a missing index. Each list shows ten entries,
     return outcome === "logged" ? EXIT.failure : EXIT.ok;
   },
 });
-
-export function formatActivity({ entries, silentMembers }: Activity, columns: number | undefined): string {
-  const unresponsive = silentMembers.map((id) => `node ${id} is unreachable, so its activity is not shown\n`)
-    .join("");
-  if (entries.length === 0) return `${unresponsive}no running or waiting statements\n`;
-  const rows = entries.map((entry) => [
-    entry.id,
-    `${(entry.ms / 1_000).toFixed(1)} s`,
-    describeMountActivity(entry) === undefined ? entry.kind : "mount",
-    describeMountActivity(entry) ?? describeState(entry),
-    entry.tokenId ?? "-",
-    visible(entry.sql),
-  ]);
-  const [header, right] = [["id", "for", "what", "state", "token", "sql"], [false, true]];
-  return unresponsive + alignTable(header, rows, right, columns);
-}

@@ -1,5 +1,5 @@
 import type { Consumer } from "../../client/mod.ts";
-import { alignTable, formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
@@ -60,12 +60,12 @@ further behind expires and receives a reset. A position never moves back.`,
       return EXIT.ok;
     }
     const list = await consumers.list({ signal });
-    output.stdout(json ? formatJson({ consumers: list }) : formatConsumers(list, output.columns));
+    output.stdout(json ? formatJson({ consumers: list }) : await formatConsumers(list, output.columns));
     return EXIT.ok;
   },
 });
 
-function formatConsumers(consumers: readonly Consumer[], columns: number | undefined): string {
+async function formatConsumers(consumers: readonly Consumer[], columns: number | undefined): Promise<string> {
   if (consumers.length === 0) return "no consumers\n";
   const rows = consumers.map(({ name, position, updated, lagMs, lagBytes, expired }) => [
     name,
@@ -77,5 +77,6 @@ function formatConsumers(consumers: readonly Consumer[], columns: number | undef
       : `${(lagMs / 1_000).toFixed(1)} s, ${formatBytes(lagBytes)}`,
     updated.toISOString().replace(/\.\d+/, ""),
   ]);
+  const { alignTable } = await import("../terminal/table_format.ts");
   return alignTable(["consumer", "position", "lag", "updated"], rows, [false, true], columns);
 }

@@ -1,6 +1,7 @@
 import { DISK_COLUMNS, diskFigures, largestDatabases } from "../../client/cluster/disk_report.ts";
 import type { Client, Traffic } from "../../client/mod.ts";
-import { alignTable, formatBytes } from "../../common/table_format.ts";
+import { alignTable } from "../terminal/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 
 const FREE_BYTES = "SELECT freelist_count * page_size AS bytes FROM pragma_freelist_count, pragma_page_size";
 /** The query reads one page, and must not delay the status of a cluster that has problems. */

@@ -3,7 +3,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import { alignTable, visible, visibleLines } from "../../common/table_format.ts";
+import { visible, visibleLines } from "../../common/visible_text.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 const LISTED_MAX = 1_000;
@@ -105,6 +105,7 @@ The database may be a pattern such as 'team-*', which skips the copies that roll
       output.stdout(formatJson({ jobs: found, truncated: found.length === LISTED_MAX }));
       return EXIT.ok;
     }
+    const { alignTable } = await import("../terminal/table_format.ts");
     const columns = [...isPattern ? ["database"] : [], "id", "name", "state", "due", "attempt", "error"];
     output.stdout(alignTable(columns, found.map(toRow), [!isPattern, isPattern], output.columns));
     if (found.length === LISTED_MAX) output.stdout(`showing only the first ${LISTED_MAX} jobs\n`);

@@ -9,7 +9,7 @@ import {
   readUnnamed,
 } from "../../client/cluster/mount_report.ts";
 import type { Client, ClusterInfo } from "../../client/mod.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import type { CommandContext } from "../command.ts";
 import { describeError } from "../terminal/describe_error.ts";
 

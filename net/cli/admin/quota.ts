@@ -5,7 +5,6 @@ import { settingsOwner } from "../fleet/settings_owner.ts";
 import { formatSize, parseSize } from "../../options/amount.ts";
 import type { OptionReader } from "../../options/option_reader.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import { alignTable } from "../../common/table_format.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 /** The word for "unlimited", both on the command line and in the quota listing. */
@@ -62,6 +61,7 @@ each count as one write.`,
       format(quota.writesPerSecond, all?.writesPerSecond, (value) => `${value}/s`),
       format(quota.executorPercent, all?.executorPercent, (value) => `${value}%`),
     ]);
+    const { alignTable } = await import("../terminal/table_format.ts");
     const header = ["database", "size", "writes", "share"];
     if (json) output.stdout(formatJson({ quotas: shown }));
     else if (rows.length === 0) output.stdout("no quotas\n");

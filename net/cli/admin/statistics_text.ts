@@ -1,5 +1,6 @@
 import type { RecentStatement, StatementIdentity, StatementTotals, Statistics } from "../../client/mod.ts";
-import { alignTable, visible } from "../../common/table_format.ts";
+import { alignTable } from "../terminal/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 
 /** The rows per section, so that the report fits on about one screen. `--json` has all of them. */
 const ROWS_MAX = 10;

@@ -10,7 +10,7 @@ import {
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
-import { runStatus } from "./status.ts";
+import { runStatus } from "./run_status.ts";
 
 const options = (url: string, timeoutMs = 5_000) => ({ urls: [url], token: undefined, timeoutMs });
 

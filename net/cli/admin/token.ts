@@ -1,9 +1,9 @@
 import type { Grant, NewToken, TokenInfo } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { DAY_MS } from "../../options/amount.ts";
+import { DAY_MS } from "../../common/duration.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import { alignTable, visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
 type TokenAction =
@@ -112,6 +112,7 @@ even on open connections.`,
       }
       case "list": {
         const tokens = await client.tokens({ signal });
+        const { alignTable } = await import("../terminal/table_format.ts");
         const header = ["id", "may", "expires", "created", "note"];
         output.stdout(
           options.json ? formatJson({ tokens }) : alignTable(header, tokens.map(toRow), [], output.columns),

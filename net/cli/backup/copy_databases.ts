@@ -24,7 +24,8 @@ import { type Destination, replaceDatabase } from "./kept_copy.ts";
 import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
-import { formatBytes, visible } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { visible } from "../../common/visible_text.ts";
 import { hasUndoneMarker, setUndoneMarker, uploadWithMark } from "./undone_mark.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 

@@ -1,7 +1,7 @@
 /** Decides whether `restore --all` moves the cluster to unused log indexes. See `core/base/history/index_range.ts`. */
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { openStream } from "./file_stream.ts";
 import { once } from "./once.ts";

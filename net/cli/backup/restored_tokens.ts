@@ -6,7 +6,7 @@ import {
 } from "../../../core/base/tables/revoked_tokens.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 
 const UNCHECKED =
   "cannot check whether the restore brought back revoked tokens; review them with walraft token list";

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { clientCommand, REQUEST } from "../connection/client_command.ts";
-import { DAY_MS } from "../../options/amount.ts";
+import { DAY_MS } from "../../common/duration.ts";
 import { JSON_OPTION } from "../terminal/json_output.ts";
 import { customWorkload } from "./custom_workload.ts";
 import { STANDARD_ROWS_MAX, STANDARD_WORKLOADS } from "./standard_table.ts";

@@ -1,5 +1,5 @@
 /** Turns a node's JSON log at the debug level into the output of `walraft dev`. */
-import { visibleLines } from "../../common/table_format.ts";
+import { visibleLines } from "../../common/visible_text.ts";
 import type { Output } from "../terminal/output.ts";
 
 const LEVELS = ["debug", "info", "warn", "error"];

@@ -1,7 +1,8 @@
 /** Formats a diff as text, with one line per row and values as SQL literals. */
 import type { Diff, DiffSide, DiffValue, RowDiff, SchemaDiff, TableDiff } from "../../client/mod.ts";
 import { changedLines } from "../../client/values/changed_lines.ts";
-import { formatBytes, visible } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { visible } from "../../common/visible_text.ts";
 
 /** An output format for diffs. Every method returns complete lines. */
 export interface DiffFormat {

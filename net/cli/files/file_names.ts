@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { bytesOfPath, type Path, textOfPath } from "../../../core/mount/directory/stored_format.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 
 /** Returns a path as text. A name that is not UTF-8 is percent-encoded, because Deno and macOS cannot create it. */
 export function localName(path: Path): string {

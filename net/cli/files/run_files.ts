@@ -1,6 +1,6 @@
 /** Implements `walraft files list` and `walraft files extract`. */
 import { type Path, pathOfText, typeOf } from "../../../core/mount/directory/stored_format.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import { entriesOf } from "../backup/named_files.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext } from "../connection/client_command.ts";

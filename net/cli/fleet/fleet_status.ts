@@ -2,7 +2,9 @@
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { UnfinishedMove } from "../../../core/service/fleet.ts";
 import { isWalraftError, type Traffic } from "../../client/mod.ts";
-import { alignTable, formatBytes, visible } from "../../common/table_format.ts";
+import { alignTable } from "../terminal/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { visible } from "../../common/visible_text.ts";
 import { EXIT } from "../command.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { formatJson } from "../terminal/json_output.ts";

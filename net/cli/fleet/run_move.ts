@@ -2,7 +2,7 @@
 import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
 import { matches } from "../../../core/base/names/name_pattern.ts";
 import { matchDatabases } from "../../client/database_patterns.ts";
-import { formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { EXIT } from "../command.ts";
 import { formatJson } from "../terminal/json_output.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";

@@ -11,7 +11,7 @@ import { shellQuote } from "../backup/shell_word.ts";
 import { openSource, type Source } from "../backup/source.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
 import { isSqliteFile } from "../backup/sqlite_file.ts";
-import { formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { checkSource, checkStillEmpty, findContent, upload, type Uploaded } from "../backup/upload.ts";
 import { warnOfUnusableObjects } from "../backup/unusable_objects.ts";
 import { PrivateDatabase } from "./scripts/private_database.ts";

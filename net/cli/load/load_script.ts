@@ -1,7 +1,7 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { type Client, isWalraftError, WalraftError } from "../../client/mod.ts";
 import type { EncodingOption } from "../../common/file_encoding.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import type { CommandContext } from "../command.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";

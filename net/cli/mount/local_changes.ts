@@ -1,5 +1,5 @@
 /** The commands for a mount's directory that was changed while it was not mounted. */
-import { visibleLines } from "../../common/table_format.ts";
+import { visibleLines } from "../../common/visible_text.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { LocalChangeOptions, MountContext } from "../../mount/mount_options.ts";
 import {

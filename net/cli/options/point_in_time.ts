@@ -1,6 +1,6 @@
 import { isCalendarDay } from "../../../core/base/text/time_text.ts";
 import type { AsOf } from "../../client/mod.ts";
-import { DAY_MS } from "../../options/amount.ts";
+import { parseDuration } from "../../common/duration.ts";
 import { UsageError } from "../../common/usage_error.ts";
 
 /** An example time for help and error messages. */
@@ -9,7 +9,6 @@ export const TIME_EXAMPLE = "2026-11-21T10:00:00Z";
 /** The format that nodes accept. A time in this format is sent unchanged. */
 const EXACT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 const AGO = /^(\d+)\s*(ms|s|sec|second|m|min|minute|h|hour|d|day)s?(\s+ago)?$/i;
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
 
 const CLOCK = String.raw`(?<hour>\d\d?)(?<minutes>:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
 /**
@@ -39,9 +38,8 @@ const FORMATS: readonly RegExp[] = [
 export function readPointInTime(text: string, nowMs: number = Date.now()): AsOf | undefined {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   const [, count, unit = ""] = AGO.exec(text.trim().toLowerCase()) ?? [];
-  const time = count === undefined
-    ? readTime(text.trim(), nowMs)
-    : new Date(nowMs - Number(count) * (UNITS_MS[unit] ?? UNITS_MS[unit.charAt(0)] as number));
+  const ageMs = parseDuration(`${count}${unit === "ms" ? unit : unit.charAt(0)}`);
+  const time = ageMs === undefined ? readTime(text.trim(), nowMs) : new Date(nowMs - ageMs);
   if (time === undefined || Number.isNaN(time.getTime())) return undefined;
   return EXACT.test(text) ? text : time.toISOString();
 }

@@ -26,7 +26,7 @@ export async function buildExecutable(options: BuildOptions): Promise<void> {
   try {
     const { programName, assetNames } = await bundleProgram(options.entryPath, directory);
     const read = async (name: string) => ({ name, bytes: await Deno.readFile(`${directory}/${name}`) });
-    const executable = selfExtracting({
+    const executable = await selfExtracting({
       target: options.target,
       runtime: await denoBinary(options.target),
       program: await read(programName),

@@ -29,12 +29,12 @@ const FILE_NAME = /^[a-z][a-z0-9_.-]*$/;
  *
  * @param compressionLevel the gzip level, from 1 to 9
  */
-export function selfExtracting(parts: ExecutableParts, compressionLevel: number): Uint8Array {
+export async function selfExtracting(parts: ExecutableParts, compressionLevel: number): Promise<Uint8Array> {
   const data = [parts.program, ...parts.assets];
   for (const { name } of data) {
     if (!FILE_NAME.test(name)) throw new Error(`Cannot pack "${name}": the name must match ${FILE_NAME}`);
   }
-  const archive = tarArchive([
+  const archive = await tarArchive([
     { name: "deno", bytes: parts.runtime, executable: true },
     ...data.map((file) => ({ ...file, executable: false })),
   ]);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { type ParsedTarEntryWithData, unpackTar } from "modern-tar";
 import { tarArchive } from "./tar_archive.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -10,9 +11,9 @@ Deno.test("tarArchive() is unpacked by tar with contents and modes intact", asyn
     const files = [
       { name: "run", bytes: bytesOf("#!/bin/sh\n"), executable: true },
       { name: "empty", bytes: new Uint8Array(), executable: false },
-      { name: "one_block", bytes: block, executable: false },
+      { name: "long".repeat(30), bytes: block, executable: false },
     ];
-    await Deno.writeFile(`${directory}/archive.tar`, tarArchive(files));
+    await Deno.writeFile(`${directory}/archive.tar`, await tarArchive(files));
     const { success, stderr } = await new Deno.Command("tar", {
       args: ["-xof", "archive.tar"],
       cwd: directory,
@@ -30,14 +31,8 @@ Deno.test("tarArchive() is unpacked by tar with contents and modes intact", asyn
   }
 });
 
-Deno.test("tarArchive() is deterministic", () => {
+Deno.test("tarArchive() stores no time, so that builds are reproducible", async () => {
   const files = [{ name: "a", bytes: bytesOf("b"), executable: false }];
-  assert.deepEqual(tarArchive(files), tarArchive(files));
-});
-
-Deno.test("tarArchive() rejects a name that does not fit in the header", () => {
-  const file = (name: string) => [{ name, bytes: bytesOf("b"), executable: false }];
-  assert.equal(tarArchive(file("n".repeat(100))).length, 4 * 512);
-  assert.throws(() => tarArchive(file("n".repeat(101))), /names must be 1 to 100 bytes/);
-  assert.throws(() => tarArchive(file("")), RangeError);
+  const [{ header }] = await unpackTar(await tarArchive(files)) as [ParsedTarEntryWithData];
+  assert.deepEqual([header.mtime, header.uid, header.gid], [new Date(0), 0, 0]);
 });

@@ -4,7 +4,7 @@ import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import { alignTable, formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { callModules } from "./call_modules.ts";
 import { formatJson, JSON_OPTION } from "../terminal/json_output.ts";
 
@@ -52,6 +52,7 @@ export const MODULES = clientCommand({
     const db = client.database(database);
     if (name === undefined) {
       const modules = await callModules<StoredModule[]>(db, "list", {}, { signal });
+      const { alignTable } = await import("../terminal/table_format.ts");
       const columns = ["module", "procedures", "size", "deployed"];
       const table = alignTable(columns, modules.map(toRow), [], output.columns);
       output.stdout(json ? formatJson({ modules }) : table + redeployNotes(database, modules));
@@ -65,7 +66,7 @@ export const MODULES = clientCommand({
       const { code: source, map: _, ...facts } = module;
       if (json) output.stdout(formatJson({ module: code ? module : facts }));
       else {output.stdout(
-          code ? source : describe(module, output.columns) + redeployNotes(database, [module]),
+          code ? source : await describe(module, output.columns) + redeployNotes(database, [module]),
         );}
     }
     return EXIT.ok;
@@ -95,7 +96,8 @@ function describeTimer(timer: ModuleTimers[string]): string {
   return "cron" in timer ? `${timer.cron} (${timer.time_zone})` : `every ${timer.every_ms / 1_000} s`;
 }
 
-function describe(module: StoredModule, columns: number | undefined): string {
+async function describe(module: StoredModule, columns: number | undefined): Promise<string> {
+  const { alignTable } = await import("../terminal/table_format.ts");
   const { name, hash, deployed_ms, procedures, reads = [], internal = [], timers = {} } = module;
   const rows = procedures.map((procedure) => [
     procedure,

@@ -6,7 +6,7 @@ import { fixedLimits } from "../../client/calls/call_limits.ts";
 import { dirname, join } from "node:path";
 import { clientDeps } from "../../client/client.ts";
 import { outgoingFetch } from "../../common/fetch/proxy_bypass.ts";
-import { visibleLines } from "../../common/table_format.ts";
+import { visibleLines } from "../../common/visible_text.ts";
 import { trustingFetch } from "../../common/fetch/trusting_fetch.ts";
 import type { ConnectionOptions } from "../connection/client_command.ts";
 import type { BundledModule } from "./bundle_module.ts";

@@ -13,9 +13,9 @@ const LAUNCH = "launch.json";
  * Returns this program as one executable and the path to install it at, or undefined if it runs from source.
  * The npm package is repacked, because it and Node.js are often in a home directory that a service cannot read.
  */
-export function ownExecutable(
+export async function ownExecutable(
   { installedCommand, entry }: Pick<CommandContext, "installedCommand" | "entry">,
-): { readonly path: string; readonly bytes: Uint8Array } | undefined {
+): Promise<{ readonly path: string; readonly bytes: Uint8Array } | undefined> {
   if (installedCommand.length === 1) {
     return { path: "/usr/local/bin/walraft", bytes: Deno.readFileSync(installedCommand[0]!) };
   }
@@ -33,5 +33,5 @@ export function ownExecutable(
     stub: Deno.readTextFileSync(join(directory, STUB)),
   };
   // npm may keep its own link in /usr/local/bin.
-  return { path: "/usr/local/libexec/walraft", bytes: selfExtracting(parts, 1) };
+  return { path: "/usr/local/libexec/walraft", bytes: await selfExtracting(parts, 1) };
 }

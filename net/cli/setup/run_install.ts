@@ -88,7 +88,7 @@ async function planInstall(
   context: CommandContext,
   machine: Machine,
 ): Promise<InstallPlan> {
-  const executable = ownExecutable(context);
+  const executable = await ownExecutable(context);
   if (executable === undefined) {
     throw new Error("Cannot install from source; run deno task build, and then dist/walraft install");
   }

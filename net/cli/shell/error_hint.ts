@@ -1,6 +1,7 @@
 /** Draws a caret under the part of a statement that a SQLite error refers to. */
 import { errorPlace } from "../../common/error_position.ts";
-import { displayWidth, visible } from "../../common/table_format.ts";
+import stringWidth from "string-width";
+import { visible } from "../../common/visible_text.ts";
 
 /** The maximum number of characters shown around the error position. */
 const LINE_WIDTH_MAX = 100;
@@ -23,5 +24,5 @@ function drawCaret(sql: string, at: number): string {
   const before = visible(line.slice(start, at - lineStart));
   const shown = visible(line.slice(start, start + LINE_WIDTH_MAX));
   const lead = start > 0 ? "…" : "";
-  return `  ${lead}${shown}\n  ${" ".repeat(displayWidth(lead + before))}^`;
+  return `  ${lead}${shown}\n  ${" ".repeat(stringWidth(lead + before))}^`;
 }

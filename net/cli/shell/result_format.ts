@@ -2,32 +2,10 @@
 import type { SqlValue } from "../../client/mod.ts";
 import { rowWriter } from "../../tabular/row_writer.ts";
 import { formatReal, formatValue, quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
-import {
-  alignCells,
-  alignTable,
-  CELL_WIDTH_MAX,
-  displayWidth,
-  pad,
-  visible,
-} from "../../common/table_format.ts";
-
-/** `column` is sqlite3's name for `table`. */
-export const OUTPUT_MODES = [
-  "table",
-  "csv",
-  "spreadsheet",
-  "json",
-  "line",
-  "list",
-  "column",
-  "box",
-  "markdown",
-  "tabs",
-  "insert",
-  "quote",
-  "html",
-] as const;
-export type OutputMode = typeof OUTPUT_MODES[number];
+import stringWidth from "string-width";
+import { alignCells, alignTable, CELL_WIDTH_MAX, pad } from "../terminal/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
+import type { OutputMode } from "./output_modes.ts";
 
 export interface ResultStyle {
   readonly mode: OutputMode;
@@ -127,7 +105,7 @@ function formatJson(names: readonly string[], rows: Rows): string {
 
 function formatLines(names: readonly string[], rows: Rows, nullText: string): string {
   const shown = names.map(visible);
-  const width = shown.reduce((widest, name) => Math.max(widest, displayWidth(name)), 0);
+  const width = shown.reduce((widest, name) => Math.max(widest, stringWidth(name)), 0);
   const text = (value: SqlValue) => value === null ? nullText : visible(formatValue(value));
   return rows.map((row) =>
     row.map((value, i) => `${pad(shown[i] ?? "", width, true)} = ${text(value)}\n`).join("")

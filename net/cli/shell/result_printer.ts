@@ -3,7 +3,8 @@ import type { ScriptResult } from "../../client/scripts/script_requests.ts";
 import type { Commit } from "../../client/scripts/script_sender.ts";
 import type { ScriptStatement } from "../../client/scripts/script_statement.ts";
 import { StatementProgress } from "../terminal/statement_progress.ts";
-import { formatRows, type OutputMode } from "./result_format.ts";
+import type { OutputMode } from "./output_modes.ts";
+import { formatRows } from "./result_format.ts";
 import type { ShellSession } from "./shell_session.ts";
 
 export interface ShellStatement extends ScriptStatement {

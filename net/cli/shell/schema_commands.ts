@@ -1,9 +1,9 @@
 /** The dot commands that describe a database or the cluster. */
-import { fetchStatus, formatDatabases, formatStatus } from "../admin/status.ts";
+import { fetchStatus, formatDatabases, formatStatus } from "../admin/run_status.ts";
 import type { SqlRowArray } from "../../client/mod.ts";
 import { ScriptConnection } from "../../client/scripts/script_runner.ts";
 import { toScriptStatement } from "../../client/scripts/script_statement.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import { IS_LISTED } from "../schema/user_objects.ts";
 import { type DotCommand, type DotCommands, required } from "./dot_command.ts";
 import type { ShellSession } from "./shell_session.ts";

@@ -1,6 +1,6 @@
 /** The dot commands that change the shell's settings. */
 import { readPointInTime, TIME_EXAMPLE } from "../options/point_in_time.ts";
-import { OUTPUT_MODES } from "./result_format.ts";
+import { OUTPUT_MODES } from "./output_modes.ts";
 import { choose, type DotCommands, required, toggle } from "./dot_command.ts";
 import { SHELL_LEVELS } from "./shell.ts";
 import type { ShellSession } from "./shell_session.ts";

@@ -1,6 +1,6 @@
 import { clientCommand } from "../connection/client_command.ts";
 import { checkEncoding, ENCODING } from "../options/encoding_option.ts";
-import { OUTPUT_MODES, type OutputMode } from "./result_format.ts";
+import { OUTPUT_MODES, type OutputMode } from "./output_modes.ts";
 
 export const SHELL_LEVELS = ["linearizable", "index", "stale"] as const;
 export type ShellLevel = typeof SHELL_LEVELS[number];

@@ -30,7 +30,8 @@ import { requireWhere } from "../../common/change_guard.ts";
 import { keywordOf, StatementScanner, type StatementText } from "../../../core/sql_text/statements.ts";
 import { ResultPrinter, type ShellStatement } from "./result_printer.ts";
 import type { ShellLevel } from "./shell.ts";
-import type { OutputMode, ResultStyle } from "./result_format.ts";
+import type { OutputMode } from "./output_modes.ts";
+import type { ResultStyle } from "./result_format.ts";
 import { ResultTarget } from "./result_target.ts";
 
 type SessionState = "running" | "failed" | "quit";

@@ -10,7 +10,7 @@ import {
 } from "../../../core/sql_text/sql_tokens.ts";
 import type { SqlRowArray, SqlStatement } from "../../client/mod.ts";
 import { KEYWORDS } from "../../../core/sql_text/sql_keywords.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 import { quoteName } from "../../common/value_text.ts";
 import { IS_LISTED } from "../schema/user_objects.ts";
 import { dotCommandNames, isDotCommand } from "./dot_commands.ts";

@@ -2,7 +2,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { explainSpecialFile } from "../../common/special_files.ts";
 import { namingTimeout } from "../../../core/sql_text/statement_timeout.ts";
-import { visibleLines } from "../../common/table_format.ts";
+import { visibleLines } from "../../common/visible_text.ts";
 
 /** CLI-specific advice for common errors. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [

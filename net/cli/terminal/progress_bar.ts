@@ -1,5 +1,5 @@
 import type { Output } from "./output.ts";
-import { formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 
 const BAR_WIDTH = 30;
 /** The minimum interval between redraws. */

@@ -1,5 +1,5 @@
 import type { ActivityEntry, Database } from "../../client/mod.ts";
-import { formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import type { Output } from "./output.ts";
 
 /** The interval between activity requests. Faster statements show no progress. */

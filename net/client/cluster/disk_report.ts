@@ -1,6 +1,6 @@
 /** The disk figures and warnings that `walraft status --disk` and the console share. */
 import { type DiskUsage, usedBytes } from "../../../core/base/resources/disk_usage.ts";
-import { formatBytes } from "../../common/table_format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import type { MemberTraffic } from "./traffic_types.ts";
 
 /** A disk with less than this share free triggers a warning and the `WalraftDiskLow` alert. */

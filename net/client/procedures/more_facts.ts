@@ -1,16 +1,9 @@
+import { parseDuration } from "../../common/duration.ts";
 import { type Migration, toSteps } from "../migrate.ts";
 import { toModuleBatch } from "../migration_script.ts";
 import { encodeParameters } from "../values/json_values.ts";
 import { knownOptions } from "../values/option_checks.ts";
 import type { ModuleOptions, Timer } from "./procedure_types.ts";
-
-const UNITS: { readonly [unit: string]: number } = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
 
 /**
  * Encodes a module's migrations and timers for the node. `walraft deploy` bundles this function only if the
@@ -69,14 +62,8 @@ function toSchedule(name: string, timer: Timer | undefined, warn: (warning: stri
   throw new TypeError(`Cannot schedule ${name}: specify either every, or cron with an optional timeZone`);
 }
 
-/** Parses a duration such as "30s". Returns undefined if it is invalid. */
-export function durationMs(text: unknown): number | undefined {
-  const [, count, unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(String(text)) ?? [];
-  return count === undefined ? undefined : Number(count) * UNITS[unit]!;
-}
-
 function toMs(name: string, every: unknown): number {
-  const ms = durationMs(every);
+  const ms = parseDuration(String(every));
   if (ms !== undefined) return ms;
   throw new TypeError(
     `Cannot run ${name} every ${JSON.stringify(every)}: use a duration such as "30s", "5m" or "1d"`,

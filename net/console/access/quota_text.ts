@@ -1,6 +1,7 @@
 /** Converts quotas to and from the text in tables and forms. */
 import type { Quota, QuotaChange } from "../../client/mod.ts";
-import { formatBytes, formatCount } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { formatCount } from "../parts/format.ts";
 
 export type Limit = keyof Quota;
 

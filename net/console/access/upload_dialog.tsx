@@ -3,7 +3,7 @@ import { useWatch } from "../cluster/use_watched.ts";
 import { PartWarning } from "../mounts/mount_notes.tsx";
 import { useMountOf } from "../mounts/use_mount.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
-import { formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";

@@ -1,7 +1,8 @@
 import { useState } from "preact/hooks";
 import { describeMountActivity } from "../../client/cluster/mount_report.ts";
 import type { ActivityEntry, CancelOutcome } from "../../client/mod.ts";
-import { formatBytes, formatDuration } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { formatDuration } from "../parts/format.ts";
 import { report, showError } from "../parts/messages.ts";
 import { type Running, SHOWN_FROM_MS, useRunning } from "./use_running.ts";
 import { hasPermission, type ViewProps } from "../session.ts";

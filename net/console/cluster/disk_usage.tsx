@@ -1,6 +1,6 @@
 import { DISK_COLUMNS, diskFigures, largestDatabases } from "../../client/cluster/disk_report.ts";
 import type { MemberTraffic } from "../../client/mod.ts";
-import { formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 
 /** Shows what uses each node's disk, and the largest databases. */
 export function DiskUsageTable({ members }: { readonly members: readonly MemberTraffic[] }) {

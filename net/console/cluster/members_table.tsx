@@ -1,7 +1,8 @@
 import { usedBytes } from "../../../core/base/resources/disk_usage.ts";
 import { useState } from "preact/hooks";
 import type { Client, MemberTraffic, Traffic } from "../../client/mod.ts";
-import { formatBytes, formatCount, formatDuration, formatRate } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { formatCount, formatDuration, formatRate } from "../parts/format.ts";
 import { HISTORY_MS } from "./cluster_watch.ts";
 import { Lane, type LaneProps } from "./lane.tsx";
 import { topRate } from "./lane_shapes.ts";

@@ -1,6 +1,7 @@
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import type { DatabaseInfo } from "../../client/mod.ts";
-import { formatBytes, formatCount } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { formatCount } from "../parts/format.ts";
 import { Popover } from "../parts/popover.tsx";
 import { findDatabases } from "./find_databases.ts";
 

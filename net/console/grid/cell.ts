@@ -1,5 +1,5 @@
 import type { SqlValue } from "../../client/mod.ts";
-import { formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 
 /** A long text or blob value that was truncated when it was fetched. */
 export class CutValue {

@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 import { messageOf } from "../../../core/base/thrown.ts";
 import { toBase64 } from "../../client/values/json_values.ts";
 import type { SqlValue } from "../../client/mod.ts";
-import { formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { useSave } from "../parts/use_save.ts";
 import { saveFile } from "../files/save_file.ts";
 import { useFileNames } from "../mounts/file_names.ts";

@@ -1,4 +1,4 @@
-/** Formats numbers, sizes, durations and times for display. */
+/** Formats numbers, durations and times for display. */
 
 const COUNT = new Intl.NumberFormat("en");
 
@@ -16,18 +16,6 @@ export function formatNumberOf(value: number, noun: string, plural = `${noun}s`)
 export function formatRate(value: number): string {
   if (value === 0) return "0";
   return value < 100 ? String(Number(value.toFixed(1))) : formatCount(Math.round(value));
-}
-
-/** Examples: `512 B`, `4.0 KiB`, `120 MiB`. */
-export function formatBytes(bytes: number): string {
-  if (bytes < 1024) return `${Math.round(bytes)} B`;
-  let value = bytes;
-  let unit = "";
-  for (unit of ["KiB", "MiB", "GiB", "TiB"]) {
-    value /= 1024;
-    if (value < 1023.5) break;
-  }
-  return `${value < 99.95 ? value.toFixed(1) : formatCount(Math.round(value))} ${unit}`;
 }
 
 const SECOND = 1_000;

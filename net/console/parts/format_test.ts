@@ -1,18 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { formatBytes, formatDuration, formatNumberOf, formatRate, formatTime } from "./format.ts";
-
-Deno.test("formatBytes() switches to the next unit at 1,024", () => {
-  const sizes = [0, 1023, 1024, 100 * 1024, 1023.4 * 1024, 1023.6 * 1024, 3 * 1024 ** 4];
-  deepEqual(sizes.map(formatBytes), [
-    "0 B",
-    "1023 B",
-    "1.0 KiB",
-    "100 KiB",
-    "1,023 KiB",
-    "1.0 MiB",
-    "3.0 TiB",
-  ]);
-});
+import { formatDuration, formatNumberOf, formatRate, formatTime } from "./format.ts";
 
 Deno.test("formatDuration() rounds to a useful precision and never shows 60 seconds", () => {
   const times = [0, 0.42, 85.4, 999.7, 1_234, 41_960, 59_600, 185_000, 7_200_000, 30 * 86_400_000];

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { readPointInTime, toLocalInput } from "../frame/point_in_time.ts";
-import { formatBytes, formatClock, formatDay } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
+import { formatClock, formatDay } from "../parts/format.ts";
 import { formatSummary, isIdle, isPending, type Summary, type TimelineEntry } from "./change_summary.ts";
 import { isSamePointInTime, type PointInTime } from "./selected_time.ts";
 import type { SummaryProgress } from "./use_summaries.ts";

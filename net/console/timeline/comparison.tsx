@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Database, DatabaseInfo, DiffOptions, PastChange } from "../../client/mod.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
-import { formatBytes } from "../parts/format.ts";
+import { formatBytes } from "../../common/format_bytes.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { toHash } from "../place.ts";
 import { AUTOMATIC_BYTES_MAX } from "./change_summary.ts";

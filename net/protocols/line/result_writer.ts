@@ -1,6 +1,6 @@
 import { DelimitedWriter } from "../../../core/sql/results/delimited_writer.ts";
 import type { ResultColumn } from "../../../core/sql/results/result_writer.ts";
-import { visible } from "../../common/table_format.ts";
+import { visible } from "../../common/visible_text.ts";
 
 /**
  * Formats results as a human-readable table: column names, then one line per row, with `|` between values.

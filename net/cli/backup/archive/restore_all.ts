@@ -16,7 +16,7 @@ import type { ClientContext } from "../../connection/client_command.ts";
 import { UsageError } from "../../../common/usage_error.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
-import { visible } from "../../../common/table_format.ts";
+import { visible } from "../../../common/visible_text.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
 import { restoreReleases } from "./archived_release.ts";
 import { copySettings } from "./archived_settings.ts";

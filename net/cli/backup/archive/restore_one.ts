@@ -6,7 +6,7 @@ import type { AsOf } from "../../../../core/service/sql.ts";
 import { EXIT } from "../../command.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 import { ProgressBar } from "../../terminal/progress_bar.ts";
-import { formatBytes } from "../../../common/table_format.ts";
+import { formatBytes } from "../../../common/format_bytes.ts";
 import { openStream } from "../file_stream.ts";
 import { findReplaced } from "../fleet_restore.ts";
 import { type Destination, replaceDatabase } from "../kept_copy.ts";

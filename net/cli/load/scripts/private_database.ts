@@ -9,7 +9,7 @@ import { parseColumnChange } from "../../../../core/sql/column_change.ts";
 import type { SqlParameter, SqlRowArray, SqlStatement } from "../../../client/mod.ts";
 import { concurrentSwitch } from "../../../../core/sql_text/concurrent_pragma.ts";
 import { keywordOf } from "../../../../core/sql_text/statements.ts";
-import { visible } from "../../../common/table_format.ts";
+import { visible } from "../../../common/visible_text.ts";
 import { NativeConnection } from "./native_connection.ts";
 import { PrivateForeignKeys } from "./private_foreign_keys.ts";
 import { CommittedEarly, PrivateTransactions } from "./private_transactions.ts";

@@ -1,7 +1,7 @@
 /** Resolves ambiguities in a file by prompting on a terminal. Without a terminal, the load fails. */
 import { type Question, type ReadOptions, toResponse } from "../../../tabular/tabular_types.ts";
 import type { CommandContext } from "../../command.ts";
-import { visible } from "../../../common/table_format.ts";
+import { visible } from "../../../common/visible_text.ts";
 import { optionFor } from "./table_options.ts";
 import { readLines } from "../../terminal/read_lines.ts";
 

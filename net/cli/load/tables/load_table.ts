@@ -14,7 +14,8 @@ import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { openStream, readChunks } from "../../backup/file_stream.ts";
 import { type Source, spool } from "../../backup/source.ts";
 import type { CommandContext } from "../../command.ts";
-import { alignTable, visible } from "../../../common/table_format.ts";
+import { alignTable } from "../../terminal/table_format.ts";
+import { visible } from "../../../common/visible_text.ts";
 import { askQuestions } from "./ask_questions.ts";
 import { TableDraft } from "./table_draft.ts";
 

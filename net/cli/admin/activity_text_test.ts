@@ -1,5 +1,5 @@
 import { strictEqual } from "node:assert/strict";
-import { formatActivity } from "./activity.ts";
+import { formatActivity } from "./activity_text.ts";
 
 Deno.test("formatActivity() shows blocked statements and unreachable nodes", () => {
   const entries = [

@@ -1,52 +1,22 @@
-/** Formats text for a terminal: measures widths, aligns columns and escapes control characters. */
+/**
+ * Aligns tables for a terminal. Command files import this file dynamically, because loading its Unicode tables
+ * would delay the start of every node.
+ */
+import stringWidth from "string-width";
 
 /** Table cells are truncated at this width, even if the terminal width is unknown. */
 export const CELL_WIDTH_MAX = 200;
 /** Columns are never shrunk below this width to fit the terminal. */
 const CELL_WIDTH_MIN = 8;
 
-/** Created lazily, because creating it takes 20 ms and every executor loads this file. */
-let segmenter: Intl.Segmenter | undefined;
-const WIDE =
-  /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Extended_Pictographic}/u;
-const CONTROL = /\p{Cc}/gu;
-const PLAIN = /^[\u0020-\u007e]*$/;
-
-/** Splits text into user-perceived characters (grapheme clusters). */
-function segmentsOf(text: string): Intl.Segments {
-  segmenter ??= new Intl.Segmenter();
-  return segmenter.segment(text);
-}
-
-/** Returns the number of terminal columns that the text occupies. */
-export function displayWidth(text: string): number {
-  if (PLAIN.test(text)) return text.length;
-  let width = 0;
-  for (const { segment } of segmentsOf(text)) width += WIDE.test(segment) ? 2 : 1;
-  return width;
-}
-
-function toSign(control: string): string {
-  const code = control.charCodeAt(0);
-  return code < 0x20 ? String.fromCharCode(0x2400 + code) : code === 0x7f ? "\u2421" : "\ufffd";
-}
-
-/** Replaces control characters with visible symbols, so that data cannot move the cursor or change colors. */
-export function visible(text: string): string {
-  return text.replace(CONTROL, toSign);
-}
-
-/** Like `visible`, but keeps line feeds and tabs. */
-export function visibleLines(text: string): string {
-  return text.replace(CONTROL, (control) => control === "\n" || control === "\t" ? control : toSign(control));
-}
+const SEGMENTER = new Intl.Segmenter();
 
 function cut(text: string, width: number): string {
-  if (displayWidth(text) <= width) return text;
+  if (stringWidth(text) <= width) return text;
   let result = "";
   let used = 0;
-  for (const { segment } of segmentsOf(text)) {
-    const segmentWidth = displayWidth(segment);
+  for (const { segment } of SEGMENTER.segment(text)) {
+    const segmentWidth = stringWidth(segment);
     if (used + segmentWidth > width - 1) break;
     result += segment;
     used += segmentWidth;
@@ -55,7 +25,7 @@ function cut(text: string, width: number): string {
 }
 
 export function pad(text: string, width: number, right: boolean): string {
-  const space = " ".repeat(Math.max(0, width - displayWidth(text)));
+  const space = " ".repeat(Math.max(0, width - stringWidth(text)));
   return right ? space + text : text + space;
 }
 
@@ -91,9 +61,7 @@ export function alignCells(
   fixed: readonly number[] = [],
 ): { readonly cells: readonly (readonly string[])[]; readonly widths: readonly number[] } {
   const fitted = fitWidths(
-    (rows[0] ?? []).map((_, i) =>
-      rows.reduce((width, row) => Math.max(width, displayWidth(row[i] ?? "")), 1)
-    ),
+    (rows[0] ?? []).map((_, i) => rows.reduce((width, row) => Math.max(width, stringWidth(row[i] ?? "")), 1)),
     columns,
   );
   const widths = fitted.map((width, i) => Math.abs(fixed[i] ?? 0) || width);
@@ -119,17 +87,4 @@ export function alignTable(
   const lines = cells.map((row) => row.join("  ").trimEnd());
   if (header !== undefined) lines.splice(1, 0, widths.map((width) => "-".repeat(width)).join("  "));
   return lines.map((line) => `${line}\n`).join("");
-}
-
-/** Formats a size, such as `512 B` or `1.5 MiB`. */
-export function formatBytes(bytes: number): string {
-  const units = ["KiB", "MiB", "GiB", "TiB"];
-  if (bytes < 1024) return `${bytes} B`;
-  let value = bytes;
-  let unit = -1;
-  while (value >= 1024 && unit < units.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  return `${value.toFixed(1)} ${units[unit]}`;
 }

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import type { SqlValue } from "../client/mod.ts";
-import { formatRows, type ResultStyle } from "../cli/shell/result_format.ts";
-import { alignTable, displayWidth, formatBytes, visible } from "./table_format.ts";
+import stringWidth from "string-width";
+import type { SqlValue } from "../../client/mod.ts";
+import { formatRows, type ResultStyle } from "../shell/result_format.ts";
+import { visible } from "../../common/visible_text.ts";
+import { alignTable } from "./table_format.ts";
 
 const NAMES = ["id", "name", "data"];
 const ROWS: SqlValue[][] = [[1n, "a", null], [10_000_000_000_000_000n, "日本", new Uint8Array([0, 255])], [
@@ -32,7 +34,7 @@ Deno.test("formatRows() in table mode truncates cells to fit the terminal", () =
   for (const columns of [20, 40, 80, 120]) {
     const lines = format("table", { columns }, rows).split("\n");
     for (const line of lines) {
-      assert.ok(displayWidth(line) <= Math.max(columns, 22), `${columns}: ${displayWidth(line)}`);
+      assert.ok(stringWidth(line) <= Math.max(columns, 22), `${columns}: ${stringWidth(line)}`);
     }
     assert.match(lines[2] ?? "", /…/);
   }
@@ -100,17 +102,13 @@ Deno.test("visible() replaces every control character", () => {
   assert.equal(visible("\u001b[31m"), "␛[31m");
 });
 
-Deno.test("formatBytes() picks a unit", () => {
-  assert.deepEqual([0, 1_023, 1_024, 1_572_864, 2 ** 41].map(formatBytes), [
-    "0 B",
-    "1023 B",
-    "1.0 KiB",
-    "1.5 MiB",
-    "2.0 TiB",
-  ]);
-});
-
 Deno.test("alignTable() handles more rows than the JavaScript argument limit", () => {
   const rows = Array.from({ length: 200_000 }, () => ["1"]);
   assert.equal(alignTable(undefined, rows, [true], undefined).length, 400_000);
+});
+
+Deno.test("alignTable() pads symbols, flags and rare ideographs to their terminal width", () => {
+  const cells = ["©", "™", "❤", "e\u0301", "🇩🇪", "𠮷", "👩‍💻"];
+  const lines = alignTable(undefined, cells.map((cell) => [cell, "|"]), [], undefined).trimEnd().split("\n");
+  assert.deepEqual(lines.map((line) => line.split(" ").length - 1), [3, 3, 3, 3, 2, 2, 2]);
 });

@@ -35,7 +35,7 @@ export function nameArguments(
   // The values of a final `[name...]` are arbitrary. They may be another program's arguments.
   const checked = names.at(-1)?.endsWith("...]") ? words.slice(0, names.length - 1) : words;
   const connects = command.options.some(({ name }) => name === "url");
-  const url = connects ? checked.find((word) => NODE_URLS.test(word)) : undefined;
+  const url = connects && !command.runsProgram ? checked.find((word) => NODE_URLS.test(word)) : undefined;
   if (url !== undefined) {
     throw new UsageError(`Cannot use "${url}" as an argument: to connect to that node, pass --url ${url}`);
   }

@@ -29,6 +29,26 @@ Deno.test("onSnapshot() reports a fork if the log differs in its hash at the sna
   assertForked(follower);
 });
 
+Deno.test("onAppend() neither stores nor acknowledges entries while a snapshot is about to replace the log (promise 1)", () => {
+  const follower = new RaftFixture({ terms: [1, 1] });
+  const leaderLog = logOf(MEMBERSHIP, [1, 1, 5, 5]);
+  const snapshot = {
+    index: 4,
+    term: 5,
+    hash: leaderLog.hashAt(4)!,
+    membership: encodeMembership(MEMBERSHIP),
+  };
+  follower.receive({ kind: "snapshot", ...FROM_LEADER, snapshot });
+  const append = (): unknown[] => {
+    follower.receive(appendFrom(leaderLog, 2, 1, 5, 3));
+    follower.sync();
+    return [follower.raft.lastIndex, follower.sent("append_reply").map(({ index }) => index)];
+  };
+  deepStrictEqual(append(), [3, []]);
+  follower.raft.snapshotFailed();
+  deepStrictEqual(append(), [5, [5]]);
+});
+
 Deno.test("onReadIndexReply() commits the read index only if the local entry is from the leader's term", () => {
   for (const [term, commitIndex] of [[5, 3], [4, 1]] as const) {
     const follower = new RaftFixture({ terms: [1, term], term: 5 });

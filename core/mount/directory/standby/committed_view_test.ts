@@ -66,6 +66,13 @@ Deno.test("a view has the pages that SQLite's recovery leaves, and a new salt on
     }
   }));
 
+Deno.test("a view omits the uncommitted frames that arrive together with a WAL's last commit", () =>
+  withView(async (show) => {
+    const [committed, unfinished] = snapshotsAfter([`${WAL} ${TABLE}`, UNFINISHED]);
+    ok(unfinished!["app.db-wal"]!.length > committed!["app.db-wal"]!.length, "The transaction did not spill");
+    ok(Buffer.compare(await show(unfinished!), recovered(committed!)) === 0);
+  }));
+
 Deno.test("a view notices a commit that has replaced another one in the WAL", () =>
   withView(async (show, view) => {
     const start = snapshotsAfter([`${WAL} ${TABLE} UPDATE t SET n = -n`])[0]!;

@@ -31,7 +31,10 @@ const CLIENTS: Readonly<Record<string, (endpoint: Endpoint, sql: string) => Prom
     strictEqual(JSON.parse(text).results[0].type, "ok", text);
   },
   "dqlite": async ({ portOf }, sql) => {
-    const client = await WireClient.connect(portOf("dqlite"));
+    // As in dqlite, a follower only names the leader.
+    const first = await WireClient.connect(portOf("dqlite"));
+    const { address } = await first.expect("node", { kind: "leader" }).finally(() => first.close());
+    const client = await WireClient.connect(Number(address.split(":").at(-1)));
     try {
       await client.expect("database", { kind: "open", name: "main", flags: 0, vfs: "volatile" });
       await client.run(sql);

@@ -1,6 +1,11 @@
 /** Nodes exchange spooled results, so the calls and the layout of MySQL's parts must not change. */
 import { deepEqual } from "node:assert/strict";
-import { encodeRequest, servePeerCall } from "../../core/node/calls/peer_calls.ts";
+import {
+  encodeExactly,
+  type PeerMethod,
+  type PeerMethods,
+  servePeerCall,
+} from "../../core/node/calls/peer_calls.ts";
 import { MysqlResultWriter } from "../../net/protocols/mysql/packets/result_writer.ts";
 
 function partOf(isPrepared: boolean): string {
@@ -15,6 +20,9 @@ function partOf(isPrepared: boolean): string {
   return writer.takeRows().toHex();
 }
 
+const call = <M extends PeerMethod>(request: PeerMethods[M]["request"], timeoutMs = 30_000) =>
+  encodeExactly({ timeoutMs, request });
+
 Deno.test("spooled results match v10/spooled_result.json", async () => {
   const request = {
     database: "shop",
@@ -26,7 +34,7 @@ Deno.test("spooled results match v10/spooled_result.json", async () => {
     timeoutMs: 30_000,
     spooling: { stallMs: 30_000, totalMs: 3_600_000 },
   } as const;
-  const query = encodeRequest<"query">(request, 3_600_000);
+  const query = call<"query">(request, 3_600_000);
   const fields = {
     format: "mysql",
     count: 0,
@@ -37,8 +45,8 @@ Deno.test("spooled results match v10/spooled_result.json", async () => {
   deepEqual({
     query: query.toHex(),
     query_response: (await servePeerCall(handlers, { id: 2 }, "query", query)).toHex(),
-    read_spooled: encodeRequest<"read_spooled">({ id: 7, part: 1 }, 30_000).toHex(),
-    close_spooled: encodeRequest<"close_spooled">({ id: 7 }, 30_000).toHex(),
+    read_spooled: call<"read_spooled">({ id: 7, part: 1 }).toHex(),
+    close_spooled: call<"close_spooled">({ id: 7 }).toHex(),
     mysql_part: partOf(false),
     mysql_prepared_part: partOf(true),
   }, JSON.parse(Deno.readTextFileSync(new URL("v10/spooled_result.json", import.meta.url))));

@@ -1,24 +1,15 @@
-import { deepStrictEqual, match, ok } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { NodeError } from "../../base/errors.ts";
 import { isUploadClosed } from "./catalog_changes.ts";
 
-Deno.test("a closed upload is detected without its message, and the message still suits released nodes", async () => {
+Deno.test("a closed upload is detected without its message", async () => {
   const cluster = await NodeCluster.start(1);
   const deadlineMs = cluster.network.clock.nowMs() + 1_000;
   const aborted = cluster.node(1).member.group.writes.catalog.abortImport(999, deadlineMs);
   const error = await cluster.finish(aborted.catch((thrown) => thrown));
   ok(isUploadClosed(new NodeError(error.code, "Reworded", error.details)));
-  match(error.message, /is not open any more/);
   await cluster.close();
-});
-
-Deno.test("a released leader's closed upload is detected by its message", () => {
-  const messages = ["Upload 7 is not open any more: the leader changed; start over", "The request timed out"];
-  deepStrictEqual(messages.map((message) => isUploadClosed(new NodeError("timeout", message))), [
-    true,
-    false,
-  ]);
 });
 
 Deno.test("a new leader drops an upload that its predecessor left unfinished", async () => {

@@ -69,9 +69,10 @@ const REJECTED: [string, RegExp][] = [
 ];
 
 async function openPrepared(): Promise<SqlDatabase> {
-  const database = await SqlDatabase.open();
-  database.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)");
-  database.execute("INSERT INTO t VALUES (1)", [], { idempotencyKey: "first" });
+  // This file's key table has the plain name, which SQLite does not protect itself.
+  const file = Deno.readFileSync(new URL("../../../tests/formats/v1/idempotency.db", import.meta.url));
+  const database = await SqlDatabase.open({ pages: MemoryPages.fromFile(file, 1) });
+  database.batch(["DROP TABLE t", "CREATE TABLE t(a INTEGER PRIMARY KEY)", "INSERT INTO t VALUES (1)"]);
   return database;
 }
 

@@ -8,12 +8,8 @@ Deno.test("a lookup of new rows is internal, but a translated upsert is not", ()
   equal(identityOf(" WITH s AS (SELECT * FROM sqlite_schema) INSERT INTO t SELECT * FROM s").internal, false);
 });
 
-Deno.test("a mount's queries are internal, including the unmarked ones of release 0.10", () => {
+Deno.test("a mount's queries are internal", () => {
   const isInternal = (sql: string) => identityOf(keyOf(sql, "exact")).internal;
-  const poll =
-    `SELECT NULL AS head, * FROM (SELECT name FROM files) UNION ALL SELECT json_object('version', version)
-    FROM directory, changes, writers WHERE version = (SELECT max(version) FROM changes)`;
-  equal(isInternal(poll), true);
   equal(isInternal(`${MOUNT_MARK}SELECT path FROM files`), true);
   equal(isInternal("SELECT path FROM files"), false);
 });

@@ -1,5 +1,5 @@
 import { ERROR_CODES, type ErrorCode, NodeError } from "../../../core/base/errors.ts";
-import { asTimeoutIfSlow, Unreachable } from "../../../core/base/failures/slow_leader.ts";
+import { Unreachable } from "../../../core/base/failures/slow_leader.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { ErrorBody } from "../../common/error_body.ts";
@@ -137,7 +137,7 @@ export class RemoteNode {
       );
     }
     const { code, message, retry, may_have_committed: _, ...details } = error;
-    if (Object.hasOwn(ERROR_CODES, code)) return asTimeoutIfSlow(new NodeError(code, message, details));
+    if (Object.hasOwn(ERROR_CODES, code)) return new NodeError(code, message, details);
     return new NodeError(retry === "never" ? "bad_request" : "commit_unknown", message);
   }
 }

@@ -20,22 +20,23 @@ export class MockAws implements AsyncDisposable {
   /** Replaces the response of the credential services, unless it returns undefined. */
   override: (request: MockRequest) => Response | Promise<Response> | undefined = () => undefined;
   readonly #wallMs: () => number;
-  readonly #server = Deno.serve(
-    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
-    (request) => this.#respond(request),
-  );
-  readonly url = `http://127.0.0.1:${this.#server.addr.port}`;
+  readonly #server: Deno.HttpServer<Deno.NetAddr>;
+  readonly url: string;
   /** Points every AWS endpoint at this server, so that a test cannot reach a real one. */
-  readonly environment = {
-    AWS_ENDPOINT_URL_S3: this.url,
-    AWS_ENDPOINT_URL_STS: `${this.url}/sts`,
-    AWS_EC2_METADATA_SERVICE_ENDPOINT: this.url,
-  };
+  readonly environment: Readonly<Record<string, string>>;
   #issued = 0;
 
   /** The issued keys are named `key1`, `key2` and so on. Each is valid for an hour. */
-  constructor(wallMs: () => number = Date.now) {
+  constructor(wallMs: () => number = Date.now, tls?: Deno.TlsCertifiedKeyPem) {
     this.#wallMs = wallMs;
+    const options = { hostname: "127.0.0.1", port: 0, onListen: () => {}, ...tls };
+    this.#server = Deno.serve(options, (request) => this.#respond(request));
+    this.url = `${tls === undefined ? "http" : "https"}://127.0.0.1:${this.#server.addr.port}`;
+    this.environment = {
+      AWS_ENDPOINT_URL_S3: this.url,
+      AWS_ENDPOINT_URL_STS: `${this.url}/sts`,
+      AWS_EC2_METADATA_SERVICE_ENDPOINT: this.url,
+    };
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -62,7 +63,12 @@ export class MockAws implements AsyncDisposable {
     return new Response(`<Error><Code>${code}</Code><Message>${message}</Message></Error>`, { status });
   }
 
-  #issue({ method, path, headers }: MockRequest): Response {
+  static stsError(status: number, code: string, message: string): Response {
+    const error = `<Error><Code>${code}</Code><Message>${message}</Message></Error>`;
+    return new Response(`<ErrorResponse>${error}</ErrorResponse>`, { status });
+  }
+
+  #issue({ method, path, headers, form }: MockRequest): Response {
     if (path === "/latest/api/token" && method === "PUT") return new Response("session");
     if (path.startsWith("/latest/") && headers.get("x-aws-ec2-metadata-token") !== "session") {
       return new Response(null, { status: 401 });
@@ -71,10 +77,10 @@ export class MockAws implements AsyncDisposable {
     const number = ++this.#issued;
     const Expiration = new Date(this.#wallMs() + 3_600_000).toISOString();
     const keys = { AccessKeyId: `key${number}`, SecretAccessKey: "hidden", Expiration };
-    if (path !== "/sts") return Response.json({ ...keys, Token: `token${number}` });
+    if (!path.startsWith("/sts")) return Response.json({ ...keys, Token: `token${number}` });
     const fields = Object.entries({ ...keys, SessionToken: `token${number}` });
-    return new Response(
-      `<Credentials>${fields.map(([name, text]) => `<${name}>${text}</${name}>`).join("")}</Credentials>`,
-    );
+    const credentials = fields.map(([name, text]) => `<${name}>${text}</${name}>`).join("");
+    const result = `<${form.Action}Result><Credentials>${credentials}</Credentials></${form.Action}Result>`;
+    return new Response(`<${form.Action}Response>${result}</${form.Action}Response>`);
   }
 }

@@ -24,8 +24,8 @@ const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }
 ];
 
 const isSource = (path: string): boolean => /\.tsx?$/.test(path) && !isTest(path);
-/** The entry points. The console is a separate program that runs in the browser. */
-const PROGRAMS = ["main.ts", "net/console/main.tsx"];
+/** The entry points. The console runs in the browser, and the AWS SDK in its own process. */
+const PROGRAMS = ["main.ts", "net/console/main.tsx", "net/common/object_stores/s3/sdk_main.ts"];
 
 export const linksAlive: Check = (files) => {
   const problems: string[] = [];

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { freePorts } from "../../../../tests/support/free_ports.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 import { MockAws } from "../../../../tests/support/mock_aws.ts";
 import { readAwsSettings } from "./aws_settings.ts";
@@ -8,7 +9,8 @@ const MINUTE_MS = 60_000;
 const BASE_KEYS = "aws_access_key_id = base\naws_secret_access_key = hidden\n";
 
 function setUp() {
-  const clock = new ManualClock();
+  // The SDK compares expiration times with the real clock.
+  const clock = new ManualClock(Math.floor(Date.now() / 1_000) * 1_000);
   const aws = new MockAws(() => clock.wallMs());
   const files: Record<string, string> = { "/token": "first\n" };
   const container = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${aws.url}/container` };
@@ -18,7 +20,7 @@ function setUp() {
     const all: Record<string, string> = { ...aws.environment, AWS_CONFIG_FILE: "/config", ...variables };
     const readFile = (path: string) => path === "/config" ? `[default]\n${config}` : files[path];
     const read = () => readAwsSettings({ variable: (name) => all[name], readFile, allowsInstanceRole });
-    return new KeyCache(read(), read, { clock, fetch, events });
+    return new KeyCache(read(), read, { clock, events });
   };
   return {
     clock,
@@ -72,8 +74,10 @@ Deno.test("KeyCache limits the refreshes after permanent failures and rejected k
   await using fixture = setUp();
   const { clock, aws, container, open } = fixture;
   const cache = open(container);
-  aws.override = () => new Response("no such role", { status: 403 });
-  for (let count = 0; count < 2; count++) await assert.rejects(cache.current(), /403 \(no such role\)/);
+  aws.override = () => Response.json({ Code: "Denied", Message: "no such role" }, { status: 403 });
+  for (let count = 0; count < 2; count++) {
+    await assert.rejects(cache.current(), /403 Denied \(no such role\)/);
+  }
   assert.equal(aws.requests.length, 1);
   aws.override = () => undefined;
   clock.advance(10_000);
@@ -134,6 +138,9 @@ Deno.test("KeyCache uses the instance role only if it is allowed and no other so
     () => open({}, "role_arn = a\ncredential_source = Ec2InstanceMetadata"),
     /pass --archive-inst/,
   );
+  const behind =
+    "[b]\nrole_arn = b\nsource_profile = c\n[c]\nrole_arn = c\ncredential_source = Ec2InstanceMetadata";
+  assert.throws(() => open({}, `role_arn = a\nsource_profile = b\n${behind}`), /pass --archive-inst/);
   assert.throws(() => open({ AWS_EC2_METADATA_DISABLED: "true" }, "", true), /conflicts with/);
   assert.throws(() => open({ AWS_PROFILE: "typo" }, "", true), /a profile that exists/);
   assert.throws(() => open({ AWS_ACCESS_KEY_ID: "alone" }, "", true), /set both/);
@@ -144,6 +151,9 @@ Deno.test("KeyCache uses the instance role only if it is allowed and no other so
   assert.equal(aws.requests.at(-1)?.path, "/latest/meta-data/iam/security-credentials/archiver");
   aws.override = ({ method }) => method === "GET" ? new Response(null, { status: 404 }) : undefined;
   await assert.rejects(open({}, "", true).current(), /attach an instance profile/);
+  aws.override = () => new Response(null, { status: 403 });
+  await assert.rejects(open({}, "", true).current(), /issued no session token.*hop limit/);
+  assert.equal(aws.requests.at(-1)?.method, "PUT", "version 1 of the metadata protocol is never used");
 });
 
 Deno.test("KeyCache runs credential_process, and reports its failures without its output", async () => {
@@ -189,12 +199,27 @@ Deno.test("KeyCache reports invalid role settings and responses", async () => {
   assert.throws(() => open({ AWS_CONTAINER_CREDENTIALS_FULL_URI: unlisted }), /unencrypted/);
   const identity = (path: string) => open({ AWS_WEB_IDENTITY_TOKEN_FILE: path, AWS_ROLE_ARN: "a" }).current();
   await assert.rejects(identity("/none"), /token file \/none is missing/);
-  aws.override = () => MockAws.error(403, "AccessDenied", "Not authorized");
+  aws.override = () => MockAws.stsError(403, "AccessDenied", "Not authorized");
   await assert.rejects(identity("/token"), /\(role a\).*403 AccessDenied \(Not authorized\)/);
-  aws.override = () => MockAws.error(400, "Throttling", "Rate exceeded");
+  aws.override = () => MockAws.stsError(400, "Throttling", "Rate exceeded");
   await assert.rejects(identity("/token"), isTransientFailure);
   aws.override = () => Response.redirect(`${aws.url}/elsewhere`);
   await assert.rejects(open(container).current(), /returned 302/);
-  aws.override = () => new Response("x".repeat(70_000));
-  await assert.rejects(open(container).current(), /more than 65536 bytes/);
+  aws.override = () => new Response("hidden");
+  await assert.rejects(open(container).current(), /credentials: its output is not JSON$/);
+  await assert.rejects(identity("/token"), ({ message }: Error) => !message.includes("hidden"));
+});
+
+Deno.test("KeyCache reports an unreachable provider as a transient failure, and tries no other", async () => {
+  await using fixture = setUp();
+  const { aws, open } = fixture;
+  const closed = `http://127.0.0.1:${freePorts(1)}`;
+  for (
+    const variables of [
+      { AWS_CONTAINER_CREDENTIALS_FULL_URI: closed },
+      { AWS_EC2_METADATA_SERVICE_ENDPOINT: closed },
+      { AWS_WEB_IDENTITY_TOKEN_FILE: "/token", AWS_ROLE_ARN: "a", AWS_ENDPOINT_URL_STS: closed },
+    ]
+  ) await assert.rejects(open(variables, "", true).current(), isTransientFailure);
+  assert.equal(aws.requests.length, 0);
 });

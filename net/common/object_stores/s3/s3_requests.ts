@@ -96,7 +96,7 @@ export class S3Requests {
     this.#region = this.#settings.region ?? REGION_DEFAULT;
     const { authority } = this.#settings;
     this.#fetch = authority === undefined ? outgoingFetch : trustingFetch(authority);
-    this.#keys = new KeyCache(this.#settings, readSettings, { ...deps, fetch: this.#fetch });
+    this.#keys = new KeyCache(this.#settings, readSettings, { ...deps, authority });
   }
 
   /**

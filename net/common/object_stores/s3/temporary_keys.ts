@@ -1,14 +1,23 @@
-/** Fetches temporary AWS keys from a program, STS, a container agent or the EC2 metadata service. */
+/**
+ * Gets temporary AWS keys from a child process, which is either the profile's `credential_process` or the AWS SDK.
+ * Inside a node, the SDK would keep its memory, read settings of its own, and outlast a timeout.
+ */
 import { execFile } from "node:child_process";
-import { AwsV4Signer } from "aws4fetch";
+import { existsSync } from "node:fs";
 import { z } from "zod";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
-import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
-import { directClient, type Fetch, Stalled } from "../../fetch/proxy_bypass.ts";
-import { fetchWithRetry, type WholeResponse } from "../../fetch/timed_fetch.ts";
-import type { AwsKeys, CredentialSource, KeyProvider, Role } from "./credential_source.ts";
-import { readError, textOf } from "./s3_responses.ts";
+import { childCommand } from "../../../../core/host/child_command.ts";
+import { childEnvironment } from "../../../../core/host/child_environment.ts";
+import { assetUrl } from "../../../../core/sql/wasm/asset_url.ts";
+import type { AwsKeys, CredentialSource, KeyProvider } from "./credential_source.ts";
+import {
+  SDK_BUNDLE,
+  SDK_COMMAND,
+  type SdkProvider,
+  type SdkRequest,
+  type SdkResponse,
+} from "./sdk_messages.ts";
 
 export interface ExpiringKeys extends AwsKeys {
   /** The wall-clock time at which the keys expire, or Infinity. */
@@ -18,8 +27,8 @@ export interface ExpiringKeys extends AwsKeys {
 export interface ProviderDeps {
   readonly clock: Clock;
   readonly signal?: AbortSignal;
-  /** Sends a request, trusting the configured CA bundle if there is one. */
-  readonly fetch: Fetch;
+  /** PEM text of CA certificates to trust in addition to the public CAs. */
+  readonly authority?: string | undefined;
 }
 
 /** A provider did not issue keys. The message never contains keys or tokens. */
@@ -45,18 +54,16 @@ const TIMEOUTS_MS = {
   container: 5_000,
   instance: 5_000,
 };
-/** STS sends these codes with status 400, although a retry may succeed. */
-const RETRIED_CODES: ReadonlySet<string> = new Set(["Throttling", "IDPCommunicationError"]);
+/** The time that the SDK's process may take to start on a busy machine. */
+const START_MS = 10_000;
 
 /** Keys and tokens are sent in HTTP headers, so they must be printable ASCII. */
 const PRINTABLE = /^[ -~]*$/;
 const KEY = z.string().min(1).regex(PRINTABLE);
-const TOKEN = z.string().regex(PRINTABLE).nullish();
 const KEYS = z.object({
   AccessKeyId: KEY,
   SecretAccessKey: KEY,
-  SessionToken: TOKEN,
-  Token: TOKEN,
+  SessionToken: z.string().regex(PRINTABLE).nullish(),
   Expiration: z.string().refine((text) => !Number.isNaN(Date.parse(text))).nullish(),
 });
 const PROCESS_KEYS = KEYS.extend({ Version: z.literal(1) });
@@ -72,9 +79,10 @@ export async function fetchKeys(source: CredentialSource, deps: ProviderDeps): P
   const { provider } = source;
   const caller = provider.kind === "role" ? await fetchKeys(provider.source, deps) : undefined;
   const [timeout, timeoutMs] = [new AbortController(), TIMEOUTS_MS[provider.kind]];
-  // A request that is sent again still gets the provider's whole time.
-  const retryMs = provider.kind === "process" ? 0 : LIMITS.storeSilenceMs;
-  const cancel = deps.clock.after(timeoutMs + retryMs, () => timeout.abort(new Stalled()));
+  const cancel = deps.clock.after(
+    timeoutMs + (provider.kind === "process" ? 0 : START_MS),
+    () => timeout.abort(),
+  );
   const signal = AbortSignal.any([timeout.signal, ...deps.signal === undefined ? [] : [deps.signal]]);
   try {
     const keys = await issue(provider, caller, { ...deps, signal, timeoutMs });
@@ -107,34 +115,48 @@ function describe(provider: KeyProvider): string {
 async function issue(provider: KeyProvider, caller: AwsKeys | undefined, call: Call): Promise<ExpiringKeys> {
   switch (provider.kind) {
     case "process":
-      return readKeys(PROCESS_KEYS, readJson(await run(provider.command, call.signal)));
+      // The SDK's provider has no time limit, waits for a prompt forever, and quotes the command in its errors.
+      return readKeys(PROCESS_KEYS, readJson(await run(["/bin/sh", "-c", provider.command], call.signal)));
     case "container": {
       const token = provider.readToken();
       if (!PRINTABLE.test(token ?? "")) throw new Error("the authorization token must be one line of ASCII");
-      const headers = token === undefined ? {} : { authorization: token };
-      return readKeys(KEYS, readJson(await localRequest(provider.url, { headers }, call)));
+      return await askSdk({ kind: "container", url: provider.url, token }, call);
     }
     case "instance":
-      return await instanceKeys(provider.url, call);
-    case "web identity": {
-      const fields = { Action: "AssumeRoleWithWebIdentity", WebIdentityToken: provider.readToken() };
-      return await assumeRole(provider.role, fields, undefined, call);
-    }
+      return await askSdk(provider, call).catch((error: Error) => {
+        if (!error.message.startsWith("it returned 404")) throw error;
+        throw new Error("the instance has no role; attach an instance profile");
+      });
+    case "web identity":
+      return await askSdk({ kind: "web identity", role: provider.role, token: provider.readToken() }, call);
     case "role":
-      return await assumeRole(
-        provider.role,
-        { Action: "AssumeRole", ExternalId: provider.role.externalId },
-        caller,
-        call,
-      );
+      return await askSdk({ kind: "role", role: provider.role, caller: caller! }, call);
   }
 }
 
-/** Runs a command with the shell, as the AWS SDKs for Go and JavaScript do, and returns its output. */
-function run(command: string, signal: AbortSignal): Promise<string> {
+async function askSdk(provider: SdkProvider, { signal, timeoutMs, authority }: Call): Promise<ExpiringKeys> {
+  const bundle = assetUrl(SDK_BUNDLE);
+  const program = existsSync(bundle) ? bundle : new URL("./sdk_main.ts", import.meta.url);
+  const { hostname } = new URL("role" in provider ? provider.role.url : provider.url);
+  // `node:https` needs a `sys` permission that Deno cannot grant alone.
+  const permissions = ["--allow-env", "--allow-sys", `--allow-net=${hostname}`];
+  const command = [...childCommand(program.href, permissions), SDK_COMMAND];
+  const input = JSON.stringify({ provider, timeoutMs, authority } satisfies SdkRequest);
+  const response = readJson(await run(command, signal, input, childEnvironment())) as SdkResponse;
+  if ("keys" in response) return readKeys(KEYS, response.keys);
+  throw new ProviderError(response.reason.slice(0, DETAIL_LENGTH_MAX), response.isTransient);
+}
+
+/** Runs a program, and returns its output. */
+function run(
+  [program, ...words]: readonly string[],
+  signal: AbortSignal,
+  input = "",
+  env?: Record<string, string>,
+): Promise<string> {
   return new Promise((resolve, reject) => {
-    const options = { signal, maxBuffer: RESPONSE_BYTES_MAX, killSignal: "SIGKILL" } as const;
-    const child = execFile("/bin/sh", ["-c", command], options, (error, stdout, stderr) => {
+    const options = { signal, env, maxBuffer: RESPONSE_BYTES_MAX, killSignal: "SIGKILL" } as const;
+    const child = execFile(program!, words, options, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
       const ending = typeof error.code === "number"
         ? `it exited with code ${error.code}`
@@ -143,100 +165,9 @@ function run(command: string, signal: AbortSignal): Promise<string> {
         : `it ended with ${error.code ?? error.signal}`;
       reject(new Error(ending + detail(stderr)));
     });
-    // A program that prompts for input must fail instead of waiting.
-    child.stdin?.end();
+    // A program that prompts for input must fail instead of waiting. The callback reports one that exits early.
+    child.stdin?.on("error", () => {}).end(input);
   });
-}
-
-/** Uses version 2 of the metadata protocol, which every instance supports. */
-async function instanceKeys(origin: string, call: Call): Promise<ExpiringKeys> {
-  const lifetime = { "x-aws-ec2-metadata-token-ttl-seconds": "60" };
-  const token = await localRequest(`${origin}/latest/api/token`, { method: "PUT", headers: lifetime }, call);
-  if (!PRINTABLE.test(token.trim())) throw new Error("the response is not a session token");
-  const init = { headers: { "x-aws-ec2-metadata-token": token.trim() } };
-  const roles = `${origin}/latest/meta-data/iam/security-credentials/`;
-  const role = await localRequest(roles, init, call).catch((error: Error) => {
-    if (error.message.startsWith("it returned 404")) return "";
-    throw error;
-  });
-  if (role.trim() === "") throw new Error("the instance has no role; attach an instance profile");
-  return readKeys(KEYS, readJson(await localRequest(roles + role.trim(), init, call)));
-}
-
-async function assumeRole(
-  { arn, url, region, sessionName, durationSeconds }: Role,
-  fields: Readonly<Record<string, string | undefined>>,
-  caller: AwsKeys | undefined,
-  call: Call,
-): Promise<ExpiringKeys> {
-  const common = { Version: "2011-06-15", RoleArn: arn, RoleSessionName: sessionName };
-  const form = new URLSearchParams();
-  for (const [name, value] of Object.entries({ ...fields, ...common, DurationSeconds: durationSeconds })) {
-    if (value !== undefined) form.set(name, value);
-  }
-  const init = {
-    method: "POST",
-    headers: { "content-type": "application/x-www-form-urlencoded" },
-    body: `${form}`,
-  };
-  const { headers } = caller === undefined ? init : await new AwsV4Signer({
-    ...init,
-    url,
-    accessKeyId: caller.accessKeyId,
-    secretAccessKey: caller.secretAccessKey,
-    ...(caller.sessionToken === undefined ? {} : { sessionToken: caller.sessionToken }),
-    service: "sts",
-    region,
-    datetime: new Date(call.clock.wallMs()).toISOString().replace(/[:-]|\.\d{3}/g, ""),
-  }).sign();
-  const xml = await request(url, { ...init, headers }, call);
-  return readKeys(
-    KEYS,
-    Object.fromEntries(Object.keys(KEYS.shape).map((name) => [name, textOf(xml, name)?.trim()])),
-  );
-}
-
-/** Sends a request that bypasses `HTTP_PROXY`. A proxy would see the keys, or return its own machine's keys. */
-async function localRequest(url: string, init: RequestInit, call: Call): Promise<string> {
-  if (new URL(url).protocol === "https:") return await request(url, init, call);
-  return await request(url, init, {
-    ...call,
-    async fetch(target, options) {
-      using client = directClient();
-      return await fetch(target, { ...options, client });
-    },
-  });
-}
-
-async function request(url: string, init: RequestInit, call: Call): Promise<string> {
-  let response: WholeResponse;
-  try {
-    const limits = { totalMs: call.timeoutMs, bytesMax: RESPONSE_BYTES_MAX };
-    response = await fetchWithRetry(
-      call.fetch,
-      call.clock,
-      new URL(url),
-      { ...init, signal: call.signal },
-      limits,
-    );
-  } catch (error) {
-    const { cause, message } = error as Error;
-    throw new ProviderError(
-      `it cannot be reached (${cause instanceof Error ? cause.message : message})`,
-      true,
-    );
-  }
-  const { status, body } = response;
-  const ok = status >= 200 && status < 300;
-  if (ok && body.length > RESPONSE_BYTES_MAX) {
-    throw new Error(`it returned more than ${RESPONSE_BYTES_MAX} bytes`);
-  }
-  const text = new TextDecoder().decode(body);
-  if (ok) return text;
-  const error = readError(text);
-  const reason = error === undefined ? detail(text) : ` ${error.code}${detail(error.message)}`;
-  const isTransient = status >= 500 || status === 429 || RETRIED_CODES.has(error?.code ?? "");
-  throw new ProviderError(`it returned ${status}${reason}`, isTransient);
 }
 
 function readJson(text: string): unknown {
@@ -257,7 +188,7 @@ function readKeys(schema: typeof KEYS | typeof PROCESS_KEYS, value: unknown): Ex
   return {
     accessKeyId: data.AccessKeyId,
     secretAccessKey: data.SecretAccessKey,
-    sessionToken: data.SessionToken || data.Token || undefined,
+    sessionToken: data.SessionToken || undefined,
     expiresMs: data.Expiration ? Date.parse(data.Expiration) : Infinity,
   };
 }

@@ -67,3 +67,19 @@ Deno.test("RegularExpression rejects invalid and unsupported patterns", () => {
     throws(() => new RegularExpression(pattern, PLAIN), { number: 1139 }, pattern);
   }
 });
+
+Deno.test("RegularExpression treats letters outside ASCII as word characters", () => {
+  const found = (pattern: string, text: string): string | undefined => {
+    const match = new RegularExpression(pattern, PLAIN).find(text, 0, never);
+    return match && text.slice(match[0], match[1]);
+  };
+  deepStrictEqual(
+    [
+      found("\\w+", "(Dvořák)"),
+      found("[[:alpha:]]+", "1 жук"),
+      found("\\bcafé\\b", "un café noir"),
+      found("\\bber", "über"),
+    ],
+    ["Dvořák", "жук", "café", undefined],
+  );
+});

@@ -112,7 +112,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
   readonly #options: ChangesOptions<Tables>;
 
   constructor(target: QueryTarget, options: ChangesOptions<Tables>) {
-    knownOptions("changes", options, OPTIONS, Object.keys(options ?? {}));
+    knownOptions("changes", options, OPTIONS);
     if (options.tables !== undefined && (!Array.isArray(options.tables) || options.tables.length === 0)) {
       throw invalidArgument("Cannot call changes: tables must be an array of one or more names, or omitted");
     }
@@ -171,31 +171,15 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     const { signal = new AbortController().signal } = this.#options;
     try {
       // Later positions need no history ID, because a client stays with one cluster or fleet.
-      return await (isFirst ? this.#requestFirst(after) : this.#request({ after }, isFollowing));
+      return await (isFirst
+        ? this.#request({ after, history: this.#options.history }, false)
+        : this.#request({ after }, isFollowing));
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!isFollowing || !isWalraftError(error) || error.retry === "never") throw error;
       await this.#target.runner.runtime.sleep(OUTAGE_PAUSE_MS, signal);
       return undefined;
     }
-  }
-
-  async #requestFirst(after: string | undefined): Promise<ChangeBatch<Tables>> {
-    try {
-      return await this.#request({ after, history: this.#options.history }, false);
-    } catch (error) {
-      if (!isWalraftError(error, "bad_request") || error.details.field !== "query.history") throw error;
-    }
-    // Nodes before version 0.8 cannot compare the IDs. A foreign position must not acknowledge a consumer's changes.
-    const { position, index, history } = await this.#request(
-      { consumer: undefined, until: undefined },
-      false,
-    );
-    if (history === undefined || history === this.#options.history || /^0+$/.test(after ?? "0")) {
-      return await this.#request({ after }, false);
-    }
-    const reset: ChangeReset = { op: "reset", reason: "replaced", index, position, history };
-    return { changes: [reset], position, history, index, more: false };
   }
 
   /** @param parameters they override the feed's options */
@@ -218,7 +202,6 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     for (const [name, value] of Object.entries(given)) {
       if (value !== undefined) query.set(name, String(value));
     }
-    let clusterId: string | undefined;
     const response = await runner.run({
       method: "GET",
       path: `${path}/changes?${query}`,
@@ -230,10 +213,8 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       timeoutMs: timeoutMs + waitMs,
       patienceMs: PATIENCE_MS,
       waits,
-      onNode: (_url, { known }) => clusterId = known.id,
     });
-    // Nodes before version 0.8 omit the history ID, which is their cluster's ID.
-    return toBatch({ history: clusterId, ...response }, integers === "bigint") as unknown as ChangeBatch<
+    return toBatch(response, integers === "bigint") as unknown as ChangeBatch<
       Tables
     >;
   }

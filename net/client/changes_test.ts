@@ -2,31 +2,28 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { ClientCluster } from "../../tests/support/client_cluster.ts";
 import type { ChangesOptions } from "./changes.ts";
 
-for (const unknown of [[], ["history"]]) {
-  const nodes = unknown.length === 0 ? "" : ", on older nodes";
-  Deno.test(`a position from another history causes a reset, even if this log has reached it${nodes}`, () =>
-    ClientCluster.with(1, "CREATE TABLE t (a)", async (fixture) => {
-      const db = fixture.clientOfOlderNodes(unknown).database("main");
-      const read = (options: ChangesOptions): Promise<string[]> =>
-        Array.fromAsync(
-          db.changes({ ...options, follow: false }),
-          (each) => each.op === "reset" ? each.reason : each.op,
-        );
-      await db.execute("INSERT INTO t VALUES (1)");
-      const [first] = await Array.fromAsync(db.changes({ after: 0, follow: false }));
-      const { position: after, history } = first!;
-      ok(history !== undefined);
-      deepStrictEqual(await read({ after, history: "another" }), ["replaced"]);
-      await db.consumers.create("search");
-      const { index } = await db.execute("INSERT INTO t VALUES (2)");
+Deno.test("a position from another history causes a reset, even if this log has reached it", () =>
+  ClientCluster.with(1, "CREATE TABLE t (a)", async (fixture) => {
+    const db = fixture.client.database("main");
+    const read = (options: ChangesOptions): Promise<string[]> =>
+      Array.fromAsync(
+        db.changes({ ...options, follow: false }),
+        (each) => each.op === "reset" ? each.reason : each.op,
+      );
+    await db.execute("INSERT INTO t VALUES (1)");
+    const [first] = await Array.fromAsync(db.changes({ after: 0, follow: false }));
+    const { position: after, history } = first!;
+    ok(history !== undefined);
+    deepStrictEqual(await read({ after, history: "another" }), ["replaced"]);
+    await db.consumers.create("search");
+    const { index } = await db.execute("INSERT INTO t VALUES (2)");
 
-      deepStrictEqual(await read({ after, history }), ["insert"]);
-      deepStrictEqual(await read({ after, history: "another" }), ["replaced"]);
-      deepStrictEqual(await read({ after: 0, history: "another" }), ["insert", "insert"]);
-      for await (const reset of db.changes({ after: index, history: "another", consumer: "search" })) {
-        deepStrictEqual([reset.op, reset.history], ["reset", history]);
-        break;
-      }
-      deepStrictEqual(await read({ consumer: "search" }), ["insert"]);
-    }));
-}
+    deepStrictEqual(await read({ after, history }), ["insert"]);
+    deepStrictEqual(await read({ after, history: "another" }), ["replaced"]);
+    deepStrictEqual(await read({ after: 0, history: "another" }), ["insert", "insert"]);
+    for await (const reset of db.changes({ after: index, history: "another", consumer: "search" })) {
+      deepStrictEqual([reset.op, reset.history], ["reset", history]);
+      break;
+    }
+    deepStrictEqual(await read({ consumer: "search" }), ["insert"]);
+  }));

@@ -199,7 +199,9 @@ Deno.test("Client.me() fails over from a node that is too old to support it", as
   const fixture = serverFixture();
   const present = `http://127.0.0.1:${fixture.server.port}`;
   const older = serverFixture(() =>
-    Promise.resolve(errorResponse(new NodeError("not_found", "There is no /v1/me"), "json"))
+    Promise.resolve(
+      errorResponse(new NodeError("not_found", "There is no /v1/me", { unrecognized: "route" }), "json"),
+    )
   );
   const urls = [`http://127.0.0.1:${older.server.port}`, present];
   const client = connect(urls, { discover: false });

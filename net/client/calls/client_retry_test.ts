@@ -333,8 +333,15 @@ test("a request that an older node does not support fails over or reports that n
   const [a, b] = s.nodes;
   a.script = ({ path }) =>
     path === EXECUTE
-      ? failure("bad_request", { message: 'Unknown field "guard"', field: "guard" }, 400)
-      : failure("not_found", { message: `There is no ${path}; see /v1/openapi.json for what there is` }, 404);
+      ? failure(
+        "bad_request",
+        { message: 'Unknown field "guard"', field: "guard", unrecognized: "field" },
+        400,
+      )
+      : failure("not_found", {
+        message: `There is no ${path}; see /v1/openapi.json for what there is`,
+        unrecognized: "route",
+      }, 404);
   b.script = () => answer(WRITTEN);
   const guarded = (urls: string[]) =>
     s.client({ discover: false }, urls).database("main").execute("DELETE FROM t WHERE 1", [], {

@@ -10,8 +10,8 @@ export const LONGEST_MS = 2_073_600_000;
 export type ToNodeMs = (ms: number) => number;
 
 /**
- * Runs a call that carries SQL. A timeout above 10 minutes is rejected by releases before 0.5, and for tokens
- * without the admin role. The call is then sent again with 10 minutes.
+ * Runs a call that carries SQL. A timeout above 10 minutes is rejected for tokens without the admin role.
+ * The call is then sent again with 10 minutes.
  */
 export function runLongCall(runner: CallRunner, toCall: (toNodeMs: ToNodeMs) => Call): Promise<Json> {
   const call = toCall((ms) => toNodeTimeoutMs(ms, LONGEST_MS));

@@ -29,7 +29,7 @@ export class RequestSockets {
     this.#platform = platform;
   }
 
-  /** Falls back to HTTP if an older node, a proxy or a Content Security Policy prevents the WebSocket. */
+  /** Falls back to HTTP if a proxy or a Content Security Policy prevents the WebSocket. */
   async fetch(url: string, init: RequestInit, timeoutMs: number): Promise<Response> {
     const platform = this.#platform;
     const { origin, pathname, search } = new URL(url);

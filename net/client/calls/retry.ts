@@ -72,7 +72,6 @@ export function isHealthy(code: string): boolean {
 
 interface NodeFailure {
   readonly code: string;
-  readonly message: string;
   readonly details: Pick<ErrorDetails, "unrecognized">;
 }
 
@@ -81,19 +80,8 @@ interface NodeFailure {
  * fields, so only an older node can fail to recognize them. During an upgrade, another node may accept the
  * request.
  */
-export function isFromOlderNode({ code, message, details: { unrecognized } }: NodeFailure): boolean {
-  if (unrecognized !== undefined) return unrecognized === "route" || unrecognized === "field";
-  if (code === "method_not_allowed") return true;
-  // Older nodes do not send `unrecognized`, so check the message.
-  return (code === "bad_request" && message.startsWith("Unknown field")) ||
-    (code === "not_found" && message.startsWith("There is no /v1/"));
-}
-
-/** Whether the node is too old to filter the database list by `prefix`, `after` and `limit`. */
-export function lacksListRange({ message, details: { unrecognized } }: NodeFailure): boolean {
-  if (unrecognized !== undefined) return unrecognized === "query_parameter";
-  // Older nodes do not send `unrecognized`, so check the message.
-  return /"(?:prefix|after|limit)" is not known/.test(message);
+export function isFromOlderNode({ code, details: { unrecognized } }: NodeFailure): boolean {
+  return unrecognized === "route" || unrecognized === "field" || code === "method_not_allowed";
 }
 
 /** Returns the backoff. Half of it is random, so that clients that failed together do not retry together. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ERROR_CODES, type ErrorCode } from "../../../core/base/errors.ts";
-import { isFromOlderNode, lacksListRange, planRetry, type RetryState } from "./retry.ts";
+import { isFromOlderNode, planRetry, type RetryState } from "./retry.ts";
 
 const STATE: RetryState = {
   repeatable: false,
@@ -61,18 +61,9 @@ Deno.test("planRetry() backs off exponentially with jitter, up to one second", (
   assert.ok(latest.again && latest.pauseMs <= 1_000);
 });
 
-Deno.test("an older node is detected by `unrecognized`, or by the message if a released node omits it", () => {
-  const cases = [
-    ["not_found", "There is no /v1/x", "route", [true, false]],
-    ["bad_request", 'Unknown field "x"', "field", [true, false]],
-    ["bad_request", 'The query parameter "limit" is not known', "query_parameter", [false, true]],
-  ] as const;
-  for (const [code, message, unrecognized, expected] of cases) {
-    const reworded = { code, message: "Reworded", details: { unrecognized } };
-    for (const error of [reworded, { code, message, details: {} }]) {
-      assert.deepEqual([isFromOlderNode(error), lacksListRange(error)], expected);
-    }
-    const other = { ...reworded, details: {} };
-    assert.deepEqual([isFromOlderNode(other), lacksListRange(other)], [false, false]);
+Deno.test("an older node is detected by `unrecognized`, never by the message", () => {
+  for (const [code, unrecognized] of [["not_found", "route"], ["bad_request", "field"]] as const) {
+    assert.equal(isFromOlderNode({ code, details: { unrecognized } }), true);
+    assert.equal(isFromOlderNode({ code, details: {} }), false);
   }
 });

@@ -111,11 +111,11 @@ export interface ClusterInfo {
    * compacted.
    */
   readonly retainMs?: number | undefined;
-  /** Quarantined statements in the databases that the client may read. Older nodes omit this. */
+  /** Quarantined statements in the databases that the client may read. */
   readonly refusedStatements?: readonly RefusedStatement[];
   /** The mounted databases that the client may read, and their owners. Absent if there are none. */
   readonly mounts?: readonly MountInfo[];
-  /** The responding node's problems. Absent on older nodes, or if the token is limited to specific databases. */
+  /** The responding node's problems. Absent if the token is limited to specific databases. */
   readonly problems?: readonly { readonly kind: string; readonly message: string }[];
   /** The time until the responding node's first TLS certificate or issuer expires; negative afterward. */
   readonly certificateLeftMs?: number;

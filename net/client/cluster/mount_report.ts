@@ -3,7 +3,6 @@ import { databasesIn } from "../../../core/base/mounts/mount_options_text.ts";
 import type { NameRange } from "../../../core/base/names/name_range.ts";
 import { MOUNT_MARK } from "../../../core/sql_text/statement_options.ts";
 import { callLimits } from "../calls/call_limits.ts";
-import { isFromOlderNode } from "../calls/retry.ts";
 import { Client } from "../client.ts";
 import { listQuery } from "../fleet/list_fleet.ts";
 import type { ActivityEntry } from "../mod.ts";
@@ -48,7 +47,6 @@ const SELECT_UNNAMED =
   AND (SELECT substr(data, 1, 16) FROM chunks WHERE key = inode << 28) = CAST('SQLite format 3' || char(0) AS BLOB)
   ORDER BY files.path LIMIT ${UNNAMED_MAX}`;
 
-/** Returns nothing if the node predates release 0.11. */
 export async function readStoredMounts(
   client: Client,
   range: NameRange,
@@ -57,13 +55,8 @@ export async function readStoredMounts(
   const { runner, defaults } = Client.depsOf(client);
   const path = `/v1/cluster/mounts${listQuery(range)}`;
   const call = { method: "GET", path, isWrite: false, repeat: "always", purpose: "leader" } as const;
-  try {
-    return (await runner.run({ ...call, ...callLimits({ signal }, defaults.timeoutMs) }))
-      .databases as StoredMount[];
-  } catch (error) {
-    if (isWalraftError(error) && isFromOlderNode(error)) return [];
-    throw error;
-  }
+  const { databases } = await runner.run({ ...call, ...callLimits({ signal }, defaults.timeoutMs) });
+  return databases as StoredMount[];
 }
 
 export async function readStoredMount(

@@ -81,7 +81,6 @@ export interface Statistics {
   readonly silentMembers: readonly number[];
 }
 
-/** Omits the default, because older nodes reject the parameter. */
 export function periodQuery({ period = "all" }: StatisticsOptions): string {
   return period === "all" ? "" : `?period=${encodeURIComponent(period)}`;
 }

@@ -24,7 +24,6 @@ const MOVED_PAGE_MIN = 10_000;
 /** How long a stale listing waits for a leader. */
 const LEADER_MS_MAX = 2_000;
 
-/** Omits unused parameters, because older nodes reject unknown ones. */
 export function listQuery(range: NameRange, isStale = false): string {
   const given = Object.entries({ level: isStale ? "stale" : undefined, ...range })
     .flatMap(([name, value]) => value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]);

@@ -1,8 +1,4 @@
-import {
-  FILTER,
-  MISSING_FILTERS,
-  possibleFilters,
-} from "../../../core/sql/procedures/built_in/job_filter.ts";
+import { FILTER } from "../../../core/sql/procedures/built_in/job_filter.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import type { JobOptions } from "../procedures/procedure_types.ts";
@@ -113,7 +109,7 @@ export function jobsOf(
   const change = async (procedure: string, which: number | object): Promise<number> => {
     const selection = toSelection(which);
     const known = procedure === "jobs.retry" ? [...FILTER, "delay_ms"] : FILTER;
-    const input = knownOptions(procedure, selection, known, possibleFilters(selection));
+    const input = knownOptions(procedure, selection, known);
     let total = 0;
     for (;;) {
       const { count, has_more: hasMore } = await call(procedure, input) as {
@@ -127,7 +123,7 @@ export function jobsOf(
   return Object.assign(work, {
     add: adder(call),
     list: async (filter: JobFilter = {}) => {
-      const input = knownOptions("jobs.list", filter ?? {}, [...FILTER, "count"], MISSING_FILTERS);
+      const input = knownOptions("jobs.list", filter ?? {}, [...FILTER, "count"]);
       return (await read(input) as JobRow[]).map(toInfo);
     },
     show: async (id: number) => {

@@ -123,10 +123,7 @@ function runCallback<S extends Schema, T>(
 /** @throws WalraftError invalid_argument */
 function checked(given: TransactionConfig): TransactionConfig {
   const known = ["rerun", "behavior", "timeoutMs", "signal"];
-  const config: TransactionConfig = knownOptions("transaction", given, known, [
-    "accessMode",
-    "idempotencyKey",
-  ]);
+  const config: TransactionConfig = knownOptions("transaction", given, known);
   const { rerun = false, behavior = "immediate" } = config;
   if (typeof rerun !== "boolean") throw invalidArgument(`Cannot use "${rerun}" as rerun: pass a boolean`);
   if (["deferred", "immediate", "exclusive"].includes(behavior)) return config;

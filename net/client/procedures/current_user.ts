@@ -30,8 +30,5 @@ export function currentUser(db: ProcedureReader): User | undefined {
 }
 
 export function unknownCaller(): never {
-  throw new Error(
-    "Cannot identify the caller: the call passed through a node with an older version of walraft, or the " +
-      "token's claims are too large. Upgrade every node, or use a smaller token",
-  );
+  throw new Error("Cannot identify the caller: the token's claims are too large; use a smaller token");
 }

@@ -42,7 +42,7 @@ export function answering(
       if (name === "") return `=${JSON.stringify(factsOf(module, needsContract2, more))}`;
       const procedure = Object.hasOwn(procedures, name) ? procedures[name] : undefined;
       if (procedure === undefined) throw new Error("The module has no such procedure");
-      // Older nodes pass no caller and do not know about internal procedures, so the module must protect them.
+      // The contract requires this for an unknown caller; see `callerText`.
       if (caller === undefined && isInternal(procedure)) unknownCaller();
       const result = procedure.call(procedures, db, unpack(JSON.parse(input)) as never);
       // TypeScript rejects async procedures at compile time, but not all modules are type-checked.
@@ -63,7 +63,7 @@ function factsOf(
 ): object {
   const internal = Object.keys(procedures).filter((name) => isInternal(procedures[name]!));
   return {
-    // Declare the oldest contract that is sufficient, so that older nodes accept the module if they can run it.
+    // Declare the oldest contract that is sufficient.
     contract: needsContract2 || internal.length > 0 ? 2 : 1,
     library: LIBRARY_VERSION,
     procedures: Object.keys(procedures),

@@ -10,17 +10,12 @@ import type { ModuleOptions, Timer } from "./procedure_types.ts";
  * module's code mentions migrations or timers.
  */
 export function moreFacts({ migrations = [], timers = {} }: ModuleOptions): object {
-  const warnings: string[] = [];
-  const warn = (warning: string): void => void warnings.push(warning);
-  const schedules = Object.entries(timers).map(([name, timer]) =>
-    [name, toSchedule(name, timer, warn)] as const
-  );
+  const schedules = Object.entries(timers).map(([name, timer]) => [name, toSchedule(name, timer)] as const);
   const hasCron = schedules.some(([, schedule]) => "cron" in schedule);
   return {
     migrations: encodeMigrations(migrations),
     timers: Object.fromEntries(schedules),
     ...(hasCron && { contract: 2 }),
-    ...(warnings.length > 0 && { warnings }),
   };
 }
 
@@ -36,24 +31,17 @@ function encodeMigrations(migrations: readonly Migration[]): object[] {
       return { text: step.text, statements, warning: warnings.get(i + 1) };
     } catch (error) {
       const { message: problem } = error as Error;
-      // Older nodes ignore `problem`. This statement makes them fail and quote it as an invalid JSON path.
-      return {
-        text: step.text,
-        statements: [{ sql: "SELECT json_extract('0', ?)", params: [problem] }],
-        problem,
-      };
+      return { text: step.text, statements: [], problem };
     }
   });
 }
 
-function toSchedule(name: string, timer: Timer | undefined, warn: (warning: string) => void): object {
+function toSchedule(name: string, timer: Timer | undefined): object {
   if (typeof timer === "object" && timer !== null) {
     knownOptions(
       `procedures with the timer ${name}`,
       timer,
       ["every", "cron", "timeZone"],
-      ["at", "tz"],
-      warn,
     );
   }
   const { every, cron, timeZone } = timer ?? {};

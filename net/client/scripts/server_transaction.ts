@@ -31,7 +31,7 @@ import { requestBytesOf, toScriptStatement } from "./script_statement.ts";
 /** `ended` means that the transaction is over on the server, but the user has not typed ROLLBACK yet. */
 export type TransactionState = "open" | "locked" | "ended";
 
-/** Nodes before 0.5 do not report the lock, and cannot switch or check foreign keys inside a transaction. */
+/** The server, or a proxy in front of it, has no libSQL routes. */
 export class NoStreams extends Error {}
 
 interface PipelineResult {
@@ -132,7 +132,7 @@ export class ServerTransaction implements OpenTransaction {
     await this.end();
     throw new NoStreams(
       "Cannot run a transaction that is partly rolled back or needs several requests: " +
-        "that needs walraft 0.5 or later, and access to its libSQL routes",
+        "that needs access to the node's libSQL routes",
     );
   }
 

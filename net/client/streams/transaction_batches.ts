@@ -13,7 +13,7 @@ interface RowPart {
 }
 
 export interface CursorRequests {
-  /** An older node, or a transaction that has written, returns the whole result. */
+  /** A transaction that has written returns the whole result. */
   open(): Promise<RowPart | HranaResult>;
   send(request: Json): Promise<unknown>;
   readonly runtime: Pick<Runtime, "startTimer">;

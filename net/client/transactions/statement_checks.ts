@@ -3,9 +3,8 @@ import { parseControl } from "../../../core/sql_text/control.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
 import { meansEveryRow } from "../../../core/sql_text/every_row.ts";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { warnOnce } from "../../common/warn_once.ts";
 import { isCertainlyRead, isTransactionControl, sqlOf } from "../values/call_arguments.ts";
-import { validOrIgnored } from "../values/option_checks.ts";
+import { validOption } from "../values/option_checks.ts";
 import type { CallOptions, SqlStatement } from "../values/row_types.ts";
 import { invalidArgument, WalraftError } from "../walraft_error.ts";
 import { type HranaStatement, toHranaStatement } from "./hrana_values.ts";
@@ -15,7 +14,7 @@ export function checkedStatements(
   statements: readonly SqlStatement[],
   guard: boolean | undefined,
 ): HranaStatement[] {
-  const isGuarded = validOrIgnored("a transaction", "guard", guard, [true, false]);
+  const isGuarded = validOption("transaction", "guard", guard, [true, false]);
   const isList = statements.length > 1;
   if (isList) requireOwnSavepoints(statements);
   return statements.map((statement, i) => {
@@ -73,20 +72,21 @@ export function onlyReads(statements: readonly HranaStatement[]): boolean {
   return statements.every(({ sql }) => isCertainlyRead(sql) && !isSelectCall(sql));
 }
 
-/** Returns a statement's own limits. An unusable one only causes a warning, because 0.8.0 ignored both options. */
+/**
+ * Returns a statement's own limits.
+ * @throws WalraftError invalid_argument
+ */
 export function statementLimits(
   options: CallOptions,
 ): { signal: AbortSignal | undefined; timeoutMs: number } {
   // A database's methods also accept a numeric string, such as an environment variable.
-  let timeoutMs = Number(options.timeoutMs ?? Infinity);
+  const timeoutMs = Number(options.timeoutMs ?? Infinity);
   if (Number.isNaN(timeoutMs)) {
-    warnOnce('tx methods ignore the option "timeoutMs" unless it is a number');
-    timeoutMs = Infinity;
+    throw invalidArgument('Cannot use the option "timeoutMs": it must be a number');
   }
-  let signal = options.signal ?? undefined;
+  const signal = options.signal ?? undefined;
   if (signal !== undefined && typeof signal.addEventListener !== "function") {
-    warnOnce('tx methods ignore the option "signal" unless it is an AbortSignal');
-    signal = undefined;
+    throw invalidArgument('Cannot use the option "signal": it must be an AbortSignal');
   }
   return { signal, timeoutMs };
 }

@@ -127,21 +127,22 @@ Deno.test("a statement's own timeout releases the write lock", () =>
     await rejects(tx.commit(), { code: "timeout" });
   }));
 
-Deno.test("options that 0.8.0 ignored harmlessly do not fail a statement", () =>
+Deno.test("a bad option fails a statement before it runs, and the transaction continues", () =>
   withCluster(async ({ db }) => {
-    const unrelated = { guards: ["admin"], foreignKey: "user_id" } as never;
-    const limits = [{ timeoutMs: "5000" }, { timeoutMs: NaN }, { signal: "SIGTERM" }] as never[];
-    const tx = await db.begin(unrelated);
-    for (const options of [unrelated, ...limits]) {
-      await tx.execute(INSERT, [], options);
-      await tx.batch([INSERT], options);
-      deepStrictEqual(await Array.fromAsync(tx.stream("SELECT 1 AS a", [], options)), [{ a: 1 }]);
+    const invalid = { code: "invalid_argument" };
+    await rejects(db.begin({ guards: ["admin"] } as never), invalid);
+    const tx = await db.begin();
+    for (const options of [{ timeoutMs: NaN }, { signal: "SIGTERM" }] as never[]) {
+      await rejects(tx.execute(INSERT, [], options), invalid);
+      await rejects(tx.batch([INSERT], options), invalid);
+      await rejects(async () => await Array.fromAsync(tx.stream("SELECT 1 AS a", [], options)), invalid);
     }
+    await tx.execute(INSERT, [], { timeoutMs: "5000", owner: "an unrelated property" } as never);
     deepStrictEqual(await tx.first("SELECT 1 AS a", [], { dryRun: true } as never), { a: 1 });
     await rejects(tx.execute(INSERT, [], { guards: true } as never), /did you mean "guard"/);
     await rejects(tx.batch([INSERT], { foreignKey: "off" } as never), /did you mean "foreignKeys"/);
     await tx.commit();
-    equal(await db.transaction(count, unrelated), 8);
+    equal(await db.transaction(count), 1);
   }));
 
 Deno.test("a malformed statement fails with invalid_argument, and the transaction continues", () =>

@@ -1,4 +1,4 @@
-import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { deepStrictEqual, equal, match, rejects, throws } from "node:assert/strict";
 import { connect } from "../mod.ts";
 import { local } from "../procedures/local/local.ts";
 import { misnumberedWarning } from "./numbered_names.ts";
@@ -70,42 +70,29 @@ Deno.test("a Date is stored as SQLite's own functions would store it", async () 
   db.close();
 });
 
-Deno.test("options that release 0.8.0 ignored without harm cause a warning", async () => {
-  using cleanup = new DisposableStack();
-  const warnings: string[] = [];
-  cleanup.adopt(console.warn, (warn) => void (console.warn = warn));
-  console.warn = (text) => warnings.push(text);
-  const assertWarned = (name: string): void =>
-    match(warnings.splice(0).join(), new RegExp(`ignore.*"${name}"`));
-
-  const options = { integers: "string", dates: "unix", onCall: 1, reportParams: "yes" };
-  for (const [name, value] of Object.entries({ ...options, integer: "bigint", date: "iso", on_call: 1 })) {
-    connect("127.0.0.1:1", { [name]: value });
-    assertWarned(name);
+Deno.test("a misspelled option or an invalid value fails, and changes nothing", async () => {
+  const naming = (name: string) => ({ code: "invalid_argument", message: new RegExp(name) });
+  const invalid = { integers: "string", dates: "unix", onCall: 1, reportParams: "yes", socket: "no" };
+  const misspelled = { integer: "bigint", date: "iso", on_call: 1, sockets: false };
+  for (const [name, value] of Object.entries({ ...invalid, ...misspelled })) {
+    throws(() => connect("127.0.0.1:1", { [name]: value }), naming(name));
   }
   connect("127.0.0.1:1", { dates: "iso", integers: null, reportParams: false, data: 1 } as never);
-  deepStrictEqual(warnings, []);
 
-  const db = cleanup.adopt(local({}, ":memory:", options as never), (db) => db.close());
-  await rejects(db.query("SELECT ?", [new Date()]), /client option dates/);
-  await (await db.begin({ integer: "bigint" } as never)).rollback();
-  assertWarned("integer");
+  using cleanup = new DisposableStack();
+  const db = cleanup.adopt(local(), (db) => db.close());
+  await db.batch(["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]);
+  const remove = "DELETE FROM t";
+  await rejects(db.begin({ integer: "bigint" } as never), naming("integer"));
+  await rejects(db.transaction(() => Promise.resolve(), { integer: "bigint" } as never), naming("integer"));
+  await rejects(db.execute(remove, [], { guard: 1 } as never), naming("guard"));
   await db.transaction(async (tx) => {
-    assertWarned("integer");
-    await tx.execute("CREATE TABLE t (a)", [], { idempotency_key: "k" } as never);
-    assertWarned("idempotency_key");
-    await tx.batch(["INSERT INTO t VALUES (1)"], { foreignKeys: true } as never);
-    assertWarned("foreignKeys");
-    await tx.query("SELECT 1", [], { guard: "true" } as never);
-    assertWarned("guard");
-    deepStrictEqual(await tx.first("SELECT a FROM t", [], { rows: "arrays" } as never), { a: 1 });
-    // Ignoring these would read or delete the wrong rows.
-    await rejects(tx.first("SELECT a FROM t", [], { asOf: 1 } as never), /does not support/);
-    await rejects(tx.batch(["DELETE FROM t"], { foreignKeys: false } as never), /must be one of/);
-  }, { integer: "bigint" } as never);
-  await db.execute("DELETE FROM t", [], { guard: 1 } as never);
-  assertWarned("guard");
-  deepStrictEqual(warnings, []);
+    await rejects(tx.execute(remove, [], { idempotency_key: "k" } as never), naming("idempotency_key"));
+    await rejects(tx.execute(remove, [], { guard: "true" } as never), naming("guard"));
+    await rejects(tx.batch([remove], { foreignKeys: true } as never), naming("foreignKeys"));
+    await rejects(tx.first("SELECT a FROM t", [], { asOf: 1 } as never), naming("asOf"));
+  });
+  deepStrictEqual(await db.first("SELECT a FROM t"), { a: 1 });
 });
 
 Deno.test("a numbered name causes a warning exactly if SQLite binds another value to it", async () => {

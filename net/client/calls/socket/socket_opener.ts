@@ -12,7 +12,7 @@ export interface Opened {
 const CALLS_BEFORE_OPENING = 4;
 /** The minimum interval between handshakes. A node that is moving its clients closes each new socket again. */
 const REOPEN_MS = 100;
-/** The pause after a failed handshake doubles, because an older node or a proxy rejects every one. */
+/** The pause after a failed handshake doubles, because a proxy may reject every one. */
 const PAUSE_MS = { min: 1_000, max: 60_000 } as const;
 /**
  * A proxy that reloads cuts its old connections after a grace period, so the first call after this age opens a

@@ -105,8 +105,8 @@ function fromProfile(
   const keys = settings.sectionsOf(profile)
     .map((section) => keysIn((name) => section?.get(name.toLowerCase())))
     .find((each) => each !== undefined);
-  // Unlike in the AWS CLI, keys take precedence over a role in the same profile. Earlier releases used those
-  // keys directly, and the role may lack access to the archive.
+  // Unlike in the AWS CLI, keys take precedence over a role in the same profile. The role may lack access to
+  // the archive.
   if (keys !== undefined) return keys;
   if (chain.includes(profile)) {
     throw new Error(`source_profile forms a loop (${[...chain, profile].join(", ")}); end it with keys`);

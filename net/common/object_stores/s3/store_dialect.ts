@@ -8,7 +8,7 @@ export function readDialect(
   variable: (name: string) => string | undefined,
   endpoint: string | undefined,
 ): { readonly addressing?: "virtual" | "path"; readonly isGoogle?: true } {
-  // The profile's `s3.addressing_style` is ignored, as in earlier releases. It may be meant for another store,
+  // The profile's `s3.addressing_style` is ignored. It may be meant for another store,
   // and `BUCKET.HOST` may not resolve for this one.
   const style = variable("AWS_S3_ADDRESSING_STYLE") ?? "auto";
   if (style !== "auto" && style !== "virtual" && style !== "path") {

@@ -205,7 +205,7 @@ export interface FleetSteps {
   /** Takes the response to `open`. */
   stage: Step<
     { readonly name: string; readonly to: string } & FleetSteps["open"]["response"],
-    { readonly receipt?: string }
+    { readonly receipt: string }
   >;
   /** Changes the settings database in one transaction. The changes of an attempt are numbered from 0. */
   settings: Step<

@@ -111,13 +111,7 @@ Deno.test("generated queries have checked types and work, with or without a serv
   );
 
   const before = Deno.readTextFileSync(`${cwd}/db.ts`);
-  // Version 0.6 did not mark writes.
-  const unmarked = before.replaceAll("Object.assign(", "").replaceAll(", { isWrite: true })", "");
-  assert.notEqual(unmarked, before);
-  save("db.ts", unmarked);
   assert.equal((await types("--check")).code, 0);
-  assert.equal(Deno.readTextFileSync(`${cwd}/db.ts`), unmarked);
-  await types();
   save("queries.sql", "-- name: a\nSELECT 1;");
   assert.match((await types("--check")).err, /db.ts is out of date/);
   assert.match((await types(`--output=${cwd}/program.ts`)).err, /walraft did not generate it/);

@@ -38,7 +38,7 @@ export function formatDisks(
     .map((member) => [String(member.id), ...diskFigures(member)]);
   let text = alignTable(head, rows, head.map(() => true), columns);
   if (members.some(({ disk }) => disk === undefined)) {
-    text += "A node that reports only free space is still measuring or runs an older release.\n";
+    text += "A node that reports only free space is still measuring.\n";
   }
   const sizes = largest.map(({ name, bytes, freePageBytes }) => [
     name,

@@ -65,7 +65,7 @@ function idOfName({ members }: ClusterInfo, name: string): number {
   if (matches.length === 1) return matches[0]!.id;
   const unknown = members.some((member) => member.name !== undefined)
     ? "no node has that name"
-    : "no node has a name, or the leader runs an older version that does not report names";
+    : "no node has a name";
   const problem = matches.length === 0 ? unknown : `${matches.length} nodes have that name`;
   const choices = (matches.length === 0 ? members : matches)
     .map((member) =>

@@ -13,7 +13,7 @@ export function formatStatistics(
 ): string {
   const sections = [
     cluster === undefined ? "" : `These statistics cover only cluster ${cluster} of the fleet\n`,
-    silentMembers.map((id) => `node ${id} is unreachable or runs an older release, so it is not included\n`)
+    silentMembers.map((id) => `node ${id} is unreachable, so it is not included\n`)
       .join(""),
     section("Databases", ["database", ...FIGURES], databases, (each) => [each.name, ...figuresOf(each)]),
     section(

@@ -155,7 +155,7 @@ Deno.test("status --disk shows what uses each disk, and reports a nearly full on
   assert.match(text, /1 100 B 200 B 30 B 4 B 334 B 99 B 1000 B\n/);
   assert.match(
     text,
-    /3 - - - - - 5 B -\n 4( -){7}\n.*older release[^]*shop 250 B 120 B\nsecret 9 B -\n[^]*VACUUM/,
+    /3 - - - - - 5 B -\n 4( -){7}\n.*still measuring[^]*shop 250 B 120 B\nsecret 9 B -\n[^]*VACUUM/,
   );
   const { trouble, disks, largest_databases: largest } = JSON.parse(
     await status({ disk: true, json: true }, 1),

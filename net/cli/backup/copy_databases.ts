@@ -20,13 +20,13 @@ import { once } from "./once.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
 import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
-import { type Destination, replaceDatabase } from "./kept_copy.ts";
+import { type Keeping, replaceDatabase } from "./kept_copy.ts";
 import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { visible } from "../../common/visible_text.ts";
-import { hasUndoneMarker, setUndoneMarker, uploadWithMark } from "./undone_mark.ts";
+import { hasUndoneMarker, setUndoneMarker } from "./undone_mark.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 
 /** A database and its file. For `backup --all`, `file` is the directory. */
@@ -223,14 +223,10 @@ async function restoreFile(
   const { bytes: old, index } = range !== undefined && first.index > 0 ? await check() : first;
   const ifUnchangedSince = replace ? undefined : index;
   const isUndone = database === undefined && await hasUndoneMarker(file);
-  const send = ({ name: to, keeping }: Destination, from: Source) =>
-    uploadWithMark(
-      to,
-      isUndone && keeping === undefined,
-      (mark) =>
-        upload(context.client, to, from, { timeoutMs, ifUnchangedSince, ...mark, ...keeping }, context),
-      context,
-    );
+  const send = (keeping: Keeping, from: Source) => {
+    const mark = isUndone && keeping.keepAs === undefined ? { undone: true } as const : {};
+    return upload(context.client, name, from, { timeoutMs, ifUnchangedSince, ...mark, ...keeping }, context);
+  };
   const hasTables = old !== undefined;
   const { summary } = await replaceDatabase(
     { database: name, hasTables, keepCopy, keepsHistory: !isUndone, source, timeoutMs, send },

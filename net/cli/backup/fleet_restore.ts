@@ -6,7 +6,7 @@ import type { ClientContext } from "../connection/client_command.ts";
 import { copyRevocations, copyTokens } from "../fleet/copy_tokens.ts";
 import { tokensOf } from "../fleet/differing_accounts.ts";
 import { onAvailable, OPTIONAL_MS_MAX, ownPeer, type Peer, peersOf } from "../fleet/peers.ts";
-import { isUnknownStep, stepsOf } from "../fleet/run_step.ts";
+import { stepsOf } from "../fleet/run_step.ts";
 import { findContent } from "./upload.ts";
 
 /** The log index and the wall-clock time of a saved state. */
@@ -95,7 +95,7 @@ export class FleetRestore {
   /** While a cluster is being restored, commands for the whole fleet fail. */
   async setRestoring(isRestoring: boolean): Promise<void> {
     await this.#own.step("restoring", { isRestoring }).catch((error) => {
-      if (!isUnknownStep(error) && !isWalraftError(error, "forbidden")) throw error;
+      if (!isWalraftError(error, "forbidden")) throw error;
     });
   }
 
@@ -146,8 +146,8 @@ function isAfter({ index, timeMs }: SavedState, arrival: NonNullable<DatabaseLoc
 /** A cluster that has a fleet's store but has not joined would serve its own copies of the fleet's databases. */
 async function requireNoFleet({ client, signal }: ClientContext): Promise<void> {
   const { clusters } = await stepsOf(client, { signal })("survey", {}).catch((error) => {
-    // The nodes have no `--fleet`, are too old for it, or the token is not an admin's.
-    const codes = ["fleet_refused", "not_found", "forbidden"];
+    // The nodes have no `--fleet`, or the token is not an admin's.
+    const codes = ["fleet_refused", "forbidden"];
     if (isWalraftError(error) && codes.includes(error.code)) return { clusters: [] };
     throw error;
   });
@@ -164,10 +164,7 @@ export async function findReplaced(
   name: string,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ): ReturnType<typeof findContent> {
-  const location = await client.locate(name, options).catch((error) => {
-    // Older nodes lack the route.
-    if (!isWalraftError(error, "not_found")) throw error;
-  });
-  if (location?.state !== "lost") return await findContent(client, name, options);
+  const location = await client.locate(name, options);
+  if (location.state !== "lost") return await findContent(client, name, options);
   return { bytes: undefined, index: (await client.cluster(options)).commitIndex };
 }

@@ -77,7 +77,6 @@ Deno.test("FleetRestore reports lost databases and failed steps", async () => {
   const limited = await open({}, failing("forbidden"));
   await limited.requireNoneLost();
   await limited.setRestoring(true);
-  await (await open({}, failing("bad_request", "step"))).setRestoring(true);
 });
 
 Deno.test("findReplaced() counts only a lost or missing database as empty", async () => {
@@ -91,7 +90,7 @@ Deno.test("findReplaced() counts only a lost or missing database as empty", asyn
   };
   const missing = failing("database_not_found");
   deepStrictEqual(await find(returning({ state: "lost" }), missing), { bytes: undefined, index: 7 });
-  deepStrictEqual(await find(failing("not_found"), missing), { bytes: undefined, index: 0 });
+  deepStrictEqual(await find(returning({ state: "here" }), missing), { bytes: undefined, index: 0 });
   await rejects(find(failing("timeout"), missing), { code: "timeout" });
   await rejects(find(returning({ state: "here" }), failing("no_leader")), { code: "no_leader" });
 });

@@ -65,19 +65,15 @@ export class RangeChange {
   async #check(name: string, path: string): Promise<void> {
     const { client, signal } = this.#context;
     const options = { dryRun: true, timeoutMs: this.#restore.timeoutMs, signal };
-    await client.database(name).restore(() => openStream(path), options).catch((error) => {
-      const isOlder = isWalraftError(error, "bad_request") && error.details.field === "query.dry_run";
-      if (!isOlder) throw error;
-    });
+    await client.database(name).restore(() => openStream(path), options);
   }
 
   readonly #begin: () => Promise<void> = once(async () => {
     const { client, signal } = this.#context;
     await this.#restore.onChange?.();
     await client.beginIndexRange({ signal }).catch((error) => {
-      if (isWalraftError(error, "not_found")) this.#warn("a node runs an older version of walraft");
-      else if (isWalraftError(error, "forbidden")) this.#warn("changing them requires an admin token");
-      else throw error;
+      if (!isWalraftError(error, "forbidden")) throw error;
+      this.#warn("changing them requires an admin token");
     });
   });
 

@@ -63,16 +63,13 @@ Deno.test("RangeChange begins one range, after the first file that passes its ch
   deepStrictEqual(script.take(/check|upload|onChange|begin/), ["check", "check", "onChange", "begin"]);
 });
 
-Deno.test("RangeChange fails with any step, unless the node is older or the token lacks a permission", async () => {
+Deno.test("RangeChange fails with any step, unless the token lacks a permission", async () => {
   for (const step of ["cluster", "check", "onChange", "begin"]) {
-    const { range, script } = start({ fault: [step, failing("commit_unknown", "query.dry_run")] });
+    const { range, script } = start({ fault: [step, failing("commit_unknown")] });
     await rejects(range.before("shop", "file"), { code: "commit_unknown" });
     strictEqual(script.take().at(-1), step);
   }
-  for (const code of ["not_found", "forbidden"] as const) {
-    const { range, script, context } = start({ fault: ["begin", failing(code)] });
-    script.before("check", failing("bad_request", "query.dry_run"));
-    await range.before("shop", "file");
-    match(context.output.err, /keeps its log indexes/);
-  }
+  const { range, context } = start({ fault: ["begin", failing("forbidden")] });
+  await range.before("shop", "file");
+  match(context.output.err, /keeps its log indexes/);
 });

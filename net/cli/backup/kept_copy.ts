@@ -14,21 +14,19 @@ import { saveDatabase } from "./save_database.ts";
 import { shellQuote } from "./shell_word.ts";
 import { rereadable, type Source } from "./source.ts";
 
-/** The errors of a token, a database or an older node that permits no rollback. */
-const NO_ROLLBACK = ["forbidden", "statement_refused", "bad_request", "not_found", "database_not_found"];
+/** The errors of a token or a database that permits no rollback. */
+const NO_ROLLBACK = ["forbidden", "statement_refused", "bad_request", "database_not_found"];
 
-/** Where the new contents go. */
-export interface Destination {
-  readonly name: string;
-  /** Client options that keep the replaced database, or that create `name` only if it is unused, with paused timers. */
-  readonly keeping?: { readonly keepAs: string } | { readonly ifUnchangedSince: 0; readonly undone: true };
+/** The client option that keeps the replaced database under another name. */
+export interface Keeping {
+  readonly keepAs?: string;
 }
 
 interface Replacement<Result> {
   readonly database: string;
   readonly timeoutMs: number;
   /** It may be called several times. */
-  readonly send: (to: Destination) => Promise<Result>;
+  readonly send: (keeping: Keeping) => Promise<Result>;
 }
 
 interface FileReplacement<Result> extends Omit<Replacement<Result>, "send"> {
@@ -39,7 +37,7 @@ interface FileReplacement<Result> extends Omit<Replacement<Result>, "send"> {
   /** Whether the replacement must be reversible if the cluster has `--retain`. */
   readonly keepsHistory?: boolean;
   readonly source: Source;
-  readonly send: (to: Destination, source: Source) => Promise<Result>;
+  readonly send: (keeping: Keeping, source: Source) => Promise<Result>;
 }
 
 /** Replaces a database with a SQLite file. If it keeps a copy, it prints a warning. */
@@ -50,10 +48,14 @@ export async function replaceDatabase<Result>(
   const { database, hasTables, keepCopy = true, keepsHistory = false, timeoutMs, send } = replacement;
   const isEmpty = lacksTables(replacement.source.header);
   if (!hasTables || !keepCopy || !(isEmpty || (keepsHistory && await wouldLoseHistory(database, context)))) {
-    return await send({ name: database }, replacement.source);
+    return await send({}, replacement.source);
   }
   using source = await rereadable(replacement.source);
-  return await replaceKeepingCopy({ database, timeoutMs, send: (to) => send(to, source) }, isEmpty, context);
+  return await replaceKeepingCopy(
+    { database, timeoutMs, send: (keeping) => send(keeping, source) },
+    isEmpty,
+    context,
+  );
 }
 
 /**
@@ -69,7 +71,7 @@ export async function replaceKeepingCopy<Result>(
   const { client, output } = context;
   // An upload never follows a move, so this fails before a copy is left in the wrong cluster.
   const { routes } = Client.depsOf(client).runner.router;
-  if (routes.of(database) !== routes.home) return await send({ name: database });
+  if (routes.of(database) !== routes.home) return await send({});
   const reason = isEmpty ? "the source has no tables" : "the cluster has --retain but no archive";
   const warn = (where: string, undo: string): void =>
     output.stderr(
@@ -77,13 +79,13 @@ export async function replaceKeepingCopy<Result>(
         "Pass --keep-copy=false to keep nothing. " +
         `To undo the replacement, run walraft ${undo}\n`,
     );
-  const kept = await keepAsDatabase(replacement, context);
+  const kept = await keepAsDatabase(replacement);
   if ("keptAs" in kept) {
     warn(`as database ${kept.keptAs}`, `rollback ${database} --to ${kept.keptAs}`);
     return kept.result;
   }
   const saved = isEmpty ? await saveCopy(database, timeoutMs, context) : kept;
-  const result = await send({ name: database });
+  const result = await send({});
   if ("file" in saved) {
     warn(`in the file ${saved.file}`, `restore ${database} ${shellQuote(saved.file)} --replace`);
   } else {
@@ -133,52 +135,18 @@ async function saveCopy(
 
 /** Tries names for the copy until the leader accepts one. Long database names share them, because they are truncated. */
 async function keepAsDatabase<Result>(
-  replacement: Replacement<Result>,
-  context: ClientContext,
+  { database, send }: Replacement<Result>,
 ): Promise<{ readonly result: Result; readonly keptAs: string } | { readonly problem: string }> {
-  const { database: name, send } = replacement;
-  let isOlderNode = false;
   for (let count = 1;; count++) {
-    const keepAs = undoneName(name, Date.now(), count);
+    const keepAs = undoneName(database, Date.now(), count);
     try {
-      const result = await send({ name, keeping: { keepAs } }).catch((error) => {
-        if (
-          !isWalraftError(error, "bad_request") || !/^(?:query\.)?keep_as$/.test(error.details.field ?? "")
-        ) throw error;
-        isOlderNode = true;
-        return swapIn(replacement, keepAs, context);
-      });
-      return { result, keptAs: keepAs };
+      return { result: await send({ keepAs }), keptAs: keepAs };
     } catch (error) {
       if (!isWalraftError(error) || error.mayHaveCommitted) throw error;
       if (NO_ROLLBACK.includes(error.code)) {
         return { problem: "the token or the cluster permits no rollback" };
       }
-      // The temporary name has the default quota, which may be smaller than the database's own.
-      if (isOlderNode && error.code === "database_full") return { problem: error.message };
       if (error.code !== "database_exists") throw error;
     }
   }
-}
-
-/** For nodes before version 0.8: creates the new database under the copy's name, and atomically swaps the two names. */
-async function swapIn<Result>(
-  { database, timeoutMs, send }: Replacement<Result>,
-  keptAs: string,
-  { client, signal }: ClientContext,
-): Promise<Result> {
-  const call = { timeoutMs, signal };
-  const result = await send({ name: keptAs, keeping: { ifUnchangedSince: 0, undone: true } });
-  try {
-    await client.database(database).rollback({ to: keptAs, keepAs: keptAs, ...call });
-  } catch (error) {
-    if (isWalraftError(error) && !error.mayHaveCommitted) {
-      await client.dropDatabase(keptAs, call).catch(() => {});
-      throw error;
-    }
-    const message = `Cannot confirm that ${database} was replaced: ${messageOf(error)}; ` +
-      `its tables are now in either ${database} or ${keptAs}`;
-    throw new Error(message, { cause: error });
-  }
-  return result;
 }

@@ -2,28 +2,23 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { failing, returning, stubContext } from "../../../tests/support/stub_client.ts";
 import { Client, WalraftError } from "../../client/mod.ts";
-import { type Destination, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
+import { type Keeping, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
 
 type Step = () => Promise<unknown>;
 
-const OLDER = failing("bad_request", "query.keep_as");
-
 /** @param uploads the outcomes of the first uploads; later ones succeed */
-function start(uploads: Step[], rollback: Step = returning({}), backup: Step = failing("forbidden")) {
+function start(uploads: Step[], backup: Step = failing("forbidden")) {
   const calls: string[] = [];
   const record = (call: string, step: Step = returning({})): Promise<unknown> => {
-    calls.push(call.replace(/shop\S+/, "copy"));
+    calls.push(call);
     return step();
   };
   const context = stubContext({
     database: () => ({
-      rollback: () => record("swap", rollback),
       backup: () => ({ [Symbol.asyncIterator]: () => ({ next: () => record("backup", backup) }) }),
     }),
-    dropDatabase: (name: string) => record(`drop ${name}`),
   });
-  const send = ({ name, keeping = {} as never }: Destination) =>
-    record([name, ...Object.keys(keeping)].join(" "), uploads.shift());
+  const send = (keeping: Keeping) => record(["shop", ...Object.keys(keeping)].join(" "), uploads.shift());
   const replace = (isEmpty = false) =>
     replaceKeepingCopy({ database: "shop", timeoutMs: 1, send }, isEmpty, context);
   return { calls, context, replace };
@@ -50,23 +45,9 @@ Deno.test("a taken name for the copy is skipped, and a rejected copy causes a wa
   match(context.output.err, /no copy .* permits no rollback/);
 });
 
-Deno.test("with older nodes, the second database is dropped only if the swap certainly failed", async () => {
-  for (
-    const [rollback, message, dropped] of [
-      [failing("not_leader"), /not_leader/, ["drop copy"]],
-      [failing("commit_unknown"), /Cannot confirm/, []],
-      [() => Promise.reject(new Error("interrupted")), /Cannot confirm/, []],
-    ] as const
-  ) {
-    const { calls, replace } = start([OLDER], rollback);
-    await rejects(replace(), message);
-    deepStrictEqual(calls, ["shop keepAs", "copy ifUnchangedSince undone", "swap", ...dropped]);
-  }
-});
-
 Deno.test("a database is not emptied if the download of its copy fails or is interrupted", async () => {
   for (const code of ["network_error", "forbidden"] as const) {
-    const { calls, context, replace } = start([failing("forbidden")], undefined, failing(code));
+    const { calls, context, replace } = start([failing("forbidden")], failing(code));
     if (code === "forbidden") context.interrupt();
     await rejects(replace(true));
     strictEqual(calls.includes("shop"), false);

@@ -9,7 +9,7 @@ import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { printWarnings } from "./upload.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
-import { type Destination, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
+import { type Keeping, replaceKeepingCopy, wouldLoseHistory } from "./kept_copy.ts";
 import { noteRestOfMount } from "./mount_groups.ts";
 import { withTokenWarning } from "./restored_tokens.ts";
 
@@ -68,15 +68,12 @@ export async function restorePast(
 ): Promise<number> {
   const { client, output, signal } = context;
   const options = { replace, timeoutMs, signal, ...(from === undefined ? {} : { from }) };
-  const send = ({ name, keeping }: Destination): Promise<RestoreAsOfResult> =>
-    client.database(name).restoreAsOf(
-      asOf,
-      name === database ? { ...options, ...keeping } : { ...options, from: from ?? database, replace: false },
-    );
+  const send = (keeping: Keeping): Promise<RestoreAsOfResult> =>
+    client.database(database).restoreAsOf(asOf, { ...options, ...keeping });
   const keepsCopy = replace && keepCopy && await wouldLoseHistory(database, context) &&
     await exists(database, context);
   const restore = (): Promise<RestoreAsOfResult> =>
-    keepsCopy ? replaceKeepingCopy({ database, timeoutMs, send }, false, context) : send({ name: database });
+    keepsCopy ? replaceKeepingCopy({ database, timeoutMs, send }, false, context) : send({});
   const { index, pages, shows, damagedFiles, warning, warnings } = await withTokenWarning(
     database,
     context,

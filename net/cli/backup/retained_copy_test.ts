@@ -1,7 +1,6 @@
 /** `restore --replace` in a cluster that has --retain but no archive. */
-import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { NodeError } from "../../../core/base/errors.ts";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -10,9 +9,7 @@ import { runRestore } from "./copy_databases.ts";
 import { restorePast } from "./restore_past.ts";
 
 interface Scene {
-  readonly cluster: NodeCluster;
   readonly client: Client;
-  readonly isOlder: boolean;
   /** Replaces a database with a file that holds the value, and returns standard error. */
   restore(database: string, value: string): Promise<string>;
   valueOf(database: string): Promise<unknown>;
@@ -22,33 +19,31 @@ const timeoutMs = 600_000;
 const copyIn = (warning: string): string => /kept as database (\S+)\. /.exec(warning)?.[1] ?? "none";
 
 function scene(name: string, body: (scene: Scene) => Promise<void>): void {
-  for (const isOlder of [false, true]) {
-    Deno.test(`restore --replace ${name}${isOlder ? ", with older nodes" : ""}`, async () => {
-      using cleanup = new DisposableStack();
-      const directory = cleanup.adopt(
-        Deno.makeTempDirSync(),
-        (path) => Deno.removeSync(path, { recursive: true }),
-      );
-      // All copies get their names in the same second.
-      const nowMs = Date.now();
-      cleanup.adopt(Date.now, (now) => Date.now = now);
-      Date.now = () => nowMs;
-      const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
-      const client = new ClientCluster(cluster).clientOfOlderNodes(isOlder ? ["keep_as"] : []);
-      const restore: Scene["restore"] = async (database, value) => {
-        const path = `${directory}/${database}.db`;
-        using file = new DatabaseSync(path);
-        file.exec(`PRAGMA synchronous = OFF; CREATE TABLE t AS SELECT '${value}' AS a`);
-        const context = { ...capturedContext(), client };
-        await runRestore({ database, path, replace: true, timeoutMs }, context);
-        return context.output.err;
-      };
-      const valueOf: Scene["valueOf"] = async (name) =>
-        (await client.database(name).first("SELECT a FROM t"))?.a;
-      await cluster.finish(body({ cluster, client, isOlder, restore, valueOf }));
-      await cluster.close();
-    });
-  }
+  Deno.test(`restore --replace ${name}`, async () => {
+    using cleanup = new DisposableStack();
+    const directory = cleanup.adopt(
+      Deno.makeTempDirSync(),
+      (path) => Deno.removeSync(path, { recursive: true }),
+    );
+    // All copies get their names in the same second.
+    const nowMs = Date.now();
+    cleanup.adopt(Date.now, (now) => Date.now = now);
+    Date.now = () => nowMs;
+    const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
+    const client = new ClientCluster(cluster).client;
+    const restore: Scene["restore"] = async (database, value) => {
+      const path = `${directory}/${database}.db`;
+      using file = new DatabaseSync(path);
+      file.exec(`PRAGMA synchronous = OFF; CREATE TABLE t AS SELECT '${value}' AS a`);
+      const context = { ...capturedContext(), client };
+      await runRestore({ database, path, replace: true, timeoutMs }, context);
+      return context.output.err;
+    };
+    const valueOf: Scene["valueOf"] = async (name) =>
+      (await client.database(name).first("SELECT a FROM t"))?.a;
+    await cluster.finish(body({ client, restore, valueOf }));
+    await cluster.close();
+  });
 }
 
 scene("keeps concurrent copies apart if their names are truncated", async ({ client, restore, valueOf }) => {
@@ -62,23 +57,21 @@ scene("keeps concurrent copies apart if their names are truncated", async ({ cli
   deepStrictEqual(await Promise.all(warnings.map(copyIn).map(valueOf)), ends.map((end) => `old ${end}`));
 });
 
-scene("applies the database's own quota", async ({ client, isOlder, restore, valueOf }) => {
+scene("applies the database's own quota", async ({ client, restore, valueOf }) => {
   await client.database("main").execute("CREATE TABLE t AS SELECT 'old' AS a");
   await client.setQuota("*", { sizeBytes: 8_192 });
   await client.setQuota("main", { sizeBytes: 1_000_000 });
   const large = "x".repeat(100_000);
   const warning = await restore("main", large);
   strictEqual(await valueOf("main"), large);
-  if (isOlder) match(warning, /no copy .* could be kept: .*quota/);
-  else strictEqual(await valueOf(copyIn(warning)), "old");
+  strictEqual(await valueOf(copyIn(warning)), "old");
 });
 
 scene(
   "leaves no database behind if it is rejected",
-  async ({ cluster, client, isOlder, restore, valueOf }) => {
+  async ({ client, restore, valueOf }) => {
     await client.database("main").execute("CREATE TABLE t AS SELECT 'old' AS a");
     await client.setQuota("main", { sizeBytes: 8_192 });
-    if (isOlder) cluster.node(1).rollback = () => Promise.reject(new NodeError("database_full", "Too large"));
     await rejects(restore("main", "x".repeat(100_000)), { code: "database_full" });
     strictEqual(await valueOf("main"), "old");
     deepStrictEqual((await client.databases({ prefix: "main" })).map(({ name }) => name), ["main"]);

@@ -171,7 +171,7 @@ export async function upload(
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {
     const isSent = source.bytes === undefined || sent >= source.bytes;
-    throw problem ?? explainUnknownOutcome(explainOlderNode(error), database, isSent);
+    throw problem ?? explainUnknownOutcome(error, database, isSent);
   }
 }
 
@@ -182,15 +182,4 @@ export function printWarnings(
   output: CommandContext["output"],
 ): void {
   for (const warning of warnings ?? []) output.stderr(`Warning: in ${database}, ${visible(warning)}\n`);
-}
-
-/** Explains the error from a node older than version 0.2, which does not support `if_unchanged_since`. */
-function explainOlderNode(error: unknown): unknown {
-  const isOlder = isWalraftError(error, "bad_request") && error.details.field === "query.if_unchanged_since";
-  if (!isOlder) return error;
-  return new Error(
-    "Cannot upload safely: the node has an older version of walraft, which could overwrite concurrent writes. " +
-      "Upgrade it or, if no other client is writing, use --replace",
-    { cause: error },
-  );
 }

@@ -1,10 +1,9 @@
-import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { emptyDatabasePage } from "../../../core/pages/database_header.ts";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { failing, returning, stubContext } from "../../../tests/support/stub_client.ts";
 import { restorePast } from "./restore_past.ts";
 import { openSource } from "./source.ts";
-import { uploadWithMark } from "./undone_mark.ts";
 import { upload } from "./upload.ts";
 
 const FILE = emptyDatabasePage(512);
@@ -38,16 +37,6 @@ Deno.test("a source detects a change of only its size, its time or its identity"
     await rejects(source.checkUnchanged(), /modified/);
   }
   Deno.removeSync(path);
-});
-
-Deno.test("uploadWithMark() repeats an upload only if an older node rejected the mark", async () => {
-  const context = stubContext({ describeDatabase: returning({}) });
-  const run = (fail: () => Promise<never>) =>
-    uploadWithMark("shop", true, ({ undone }) => undone ? fail() : Promise.resolve("unmarked"), context);
-  await rejects(run(failing("commit_unknown", "query.undone")));
-  await rejects(run(failing("bad_request")));
-  strictEqual(await run(failing("bad_request", "query.undone")), "unmarked");
-  match(context.output.err, /could not mark it/);
 });
 
 Deno.test("restore --as-of keeps a copy only of a retained database that it replaces", async () => {

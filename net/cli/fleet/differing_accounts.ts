@@ -17,8 +17,8 @@ export interface ComparedAccount extends DifferingAccount {
   readonly missingFrom: readonly string[];
 }
 
-export const ACCOUNTS_ADVICE: string = "run the intended ALTER USER, GRANT or REVOKE statement again " +
-  "(also in each cluster that runs 0.8.0), or remove the user with walraft token revoke";
+export const ACCOUNTS_ADVICE: string = "run the intended ALTER USER, GRANT or REVOKE statement again, " +
+  "or remove the user with walraft token revoke";
 /** An account statement reaches all clusters within this time. Its copies differ until then. */
 export const STATEMENT_MS = 1_000;
 /** The number of rows per request. A token's row has a few hundred bytes. */

@@ -23,7 +23,6 @@ import {
   requireFleet,
 } from "./peers.ts";
 import { releaseCopies } from "./release_copies.ts";
-import { isUnknownStep } from "./run_step.ts";
 
 export interface MembershipOptions extends ConnectionOptions {
   readonly name: string;
@@ -90,9 +89,7 @@ async function endRestoring(own: Peer, context: FleetContext): Promise<void> {
         `DROP TABLE unfinished_restores in database ${SETTINGS_DATABASE}, and then this command again\n`,
     );
   }
-  await own.step("restoring", { isRestoring: false }).catch((error) =>
-    isUnknownStep(error) || Promise.reject(error)
-  );
+  await own.step("restoring", { isRestoring: false });
 }
 
 export async function leaveFleet(name: string, context: FleetContext): Promise<void> {
@@ -168,11 +165,7 @@ export async function replaceCluster(options: MembershipOptions, context: FleetC
   await onEach(others, "update", ({ step }) => step("refresh", {}));
   // A recovered cluster has tokens already, and serves them as soon as it has replaced the former one.
   await onEach(others, "copy the revoked tokens of", (other) => copyRevocations(other, own));
-  const named = { cluster: name, urls: clusterUrls ?? await nodeUrls(own) };
-  await own.step("replace", { ...named, restores: true }).catch((error) => {
-    // Release 0.7 rejects that field.
-    return isWalraftError(error, "bad_request") ? own.step("replace", named) : Promise.reject(error);
-  });
+  await own.step("replace", { cluster: name, urls: clusterUrls ?? await nodeUrls(own), restores: true });
   await onEach(others, "update", ({ step }) => step("refresh", {}));
   await onEach(others, "copy the revoked tokens of", (other) => copyRevocations(other, own));
   // Without tokens, applications cannot write to a new cluster before its databases are restored.

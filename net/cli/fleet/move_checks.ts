@@ -4,15 +4,8 @@ import { forEachConcurrently } from "../../../core/base/async/concurrently.ts";
 import { accountsProblem, differingAccounts, STATEMENT_MS } from "./differing_accounts.ts";
 import type { Selected } from "./move_selection.ts";
 import { Mover } from "./mover.ts";
-import {
-  type ClusterOptions,
-  hasRelease07,
-  optionDifference,
-  optionsOf,
-  versionDifference,
-} from "./node_options.ts";
+import { optionDifference, optionsOf, versionDifference } from "./node_options.ts";
 import { onEach, type Peer } from "./peers.ts";
-import { isUnknownStep } from "./run_step.ts";
 import { AccountsDiffer, hasAccess, MoveRefused } from "./settings_changes.ts";
 
 /** Sets each database's `refusal` and `consumers`, and returns a mover for each target. Throws if a target is unfit. */
@@ -24,9 +17,9 @@ export async function checkMoves(
 ): Promise<Map<Peer, Mover>> {
   const movers = new Map<Peer, Mover>();
   for (const [target, databases] of Map.groupBy(moving, (database) => database.target)) {
-    const options = await requireCompatible([...new Set(databases.map(({ source }) => source))], target);
+    await requireCompatible([...new Set(databases.map(({ source }) => source))], target);
     await requireFit(target, databases.reduce((sum, { bytes }) => sum + bytes, 0));
-    movers.set(target, new Mover(target, signal, hasRelease07(options)));
+    movers.set(target, new Mover(target, signal));
   }
   const doubtful = new Set<Selected>();
   const check = async (database: Selected): Promise<void> => {
@@ -59,11 +52,10 @@ async function checkAddedAccounts(moving: readonly Selected[], peers: readonly P
   }
 }
 
-/** Returns the target's options. */
 async function requireCompatible(
   sources: readonly Peer[],
   target: Peer,
-): Promise<ClusterOptions> {
+): Promise<void> {
   const [to, ...others] = await onEach([target, ...sources], "read the options of", async (peer) => ({
     ...await optionsOf(peer),
     hasArchive: (await peer.client.cluster(peer.call)).archive !== undefined,
@@ -75,13 +67,8 @@ async function requireCompatible(
     const reason = versionDifference(from, to!) ?? optionDifference(from, to!) ?? lacksArchive;
     if (reason !== undefined) throw new Error(`Cannot move databases to ${target.name}: ${reason}`);
   }
-  return to!;
 }
 
 async function requireFit(target: Peer, bytes: number): Promise<void> {
-  await onEach(
-    [target],
-    "move databases to",
-    ({ step }) => step("vet", { bytes }).catch((error) => isUnknownStep(error) || Promise.reject(error)),
-  );
+  await onEach([target], "move databases to", ({ step }) => step("vet", { bytes }));
 }

@@ -22,14 +22,9 @@ export interface MovePlan {
   readonly move: string;
   readonly source: RunStep;
   readonly target: RunStep;
-  /**
-   * Copies the database's settings. It is called before the seal, and again while the database is sealed.
-   * @param write undefined if the target runs release 0.7
-   */
-  readonly copySettings: (write: WriteSettings | undefined) => Promise<void>;
+  /** Copies the database's settings. It is called before the seal, and again while the database is sealed. */
+  readonly copySettings: (write: WriteSettings) => Promise<void>;
   readonly clock: Pick<Clock, "after">;
-  /** Whether a node of the target runs release 0.7, which forwards a receipt but rejects a step that has it. */
-  readonly isTargetOlder?: boolean;
   readonly onProgress?: (progress: MoveProgress) => void;
 }
 
@@ -68,7 +63,7 @@ export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
   const plan = { ...requested, move };
   try {
     const { receipt } = await target("stage", { name, to, ...opened });
-    const copy = new Copy(plan, opened.size, plan.isTargetOlder ? undefined : receipt);
+    const copy = new Copy(plan, opened.size, receipt);
     await Promise.all([copy.catchUp(), plan.copySettings(copy.writeSettings)]);
     await copy.verify();
     await copy.catchUp();
@@ -108,7 +103,7 @@ async function switchOwner(plan: MovePlan, copy: Copy): Promise<MoveResult> {
 function startPings({ move, name, source, target, clock }: MovePlan): () => void {
   let unconfirmedCount = 0;
   const ping = (): void => {
-    // A ping does not wait for the previous one, and release 0.7 rejects them all.
+    // A ping does not wait for the previous one.
     target("ping", { move, name }).then(() => unconfirmedCount = 0, () => {});
     if (unconfirmedCount++ < UNCONFIRMED_PINGS_MAX) source("ping", { move, name }).catch(() => {});
     cancel = clock.after(PING_MS, ping);
@@ -121,20 +116,20 @@ function startPings({ move, name, source, target, clock }: MovePlan): () => void
 class Copy {
   readonly #plan: MovePlan;
   readonly pageSize: number;
-  readonly receipt: string | undefined;
-  readonly writeSettings: WriteSettings | undefined;
+  readonly receipt: string;
+  readonly writeSettings: WriteSettings;
   rounds = 0;
   pageCount = 0;
   /** The number of chunks that the source has announced. */
   chunkCount = 0;
   #sequence = 0;
 
-  constructor(plan: MovePlan, pageSize: number, receipt: string | undefined) {
+  constructor(plan: MovePlan, pageSize: number, receipt: string) {
     this.#plan = plan;
     this.pageSize = pageSize;
     this.receipt = receipt;
     let sequence = 0;
-    this.writeSettings = receipt === undefined ? undefined : async (statements) => {
+    this.writeSettings = async (statements) => {
       await plan.target("settings", { move: plan.move, receipt, sequence: sequence++, statements });
     };
   }

@@ -30,11 +30,9 @@ export class Mover {
   hasGivenUp = false;
   readonly #target: Peer;
   readonly #signal: AbortSignal;
-  readonly #isTargetOlder: boolean;
   readonly #copiers = new Map<Peer, SettingsCopier>();
 
-  constructor(target: Peer, signal: AbortSignal, isTargetOlder = false) {
-    this.#isTargetOlder = isTargetOlder;
+  constructor(target: Peer, signal: AbortSignal) {
     this.#target = target;
     this.#signal = signal;
   }
@@ -56,7 +54,6 @@ export class Mover {
       target: endingSteps(this.#target),
       copySettings: this.copierFrom(source).copying(name),
       clock: { after: (ms: number, action: () => void) => runtime.startTimer(ms, action) },
-      isTargetOlder: this.#isTargetOlder,
       onProgress,
     };
     for (let [attempt, unavailableCount] = [1, 0];; attempt++) {

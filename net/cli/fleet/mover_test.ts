@@ -5,7 +5,7 @@ import { sleep } from "../../../core/base/async/sleep.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { CapturedOutput } from "../../../tests/support/captured_context.ts";
 import { before, FleetClusters, SwitchedStore } from "../../../tests/support/fleet_clusters.ts";
-import type { MoveProgress, RunStep } from "./move_database.ts";
+import type { MoveProgress, RunStep, WriteSettings } from "./move_database.ts";
 import { Mover } from "./mover.ts";
 import { type Peer, peersOf } from "./peers.ts";
 import { releaseCopies } from "./release_copies.ts";
@@ -38,20 +38,22 @@ Deno.test("Ctrl-C aborts the move of a sealed database before the command ends",
 Deno.test("the pause includes one read of the settings, and a write only after a change", async () => {
   await using clients = await ClientFleet.start({ a: 1, b: 1 });
   const { fleet } = clients;
-  const { a, b, mover } = await prepare(clients);
+  const { a, mover } = await prepare(clients);
   await fleet.finish(a.client.setQuota("shop", { executorPercent: 10 }));
   const copy = mover.copierFrom(a).copying("shop");
-  await fleet.finish(copy(undefined));
+  const written: unknown[] = [];
+  const write: WriteSettings = (statements) => Promise.resolve(void written.push(statements));
+  await fleet.finish(copy(write));
   const requests: string[] = [];
   clients.intercept = (url, _init, send) => {
     if (url.includes("_walraft")) requests.push(url.replace(/.*\//, ""));
     return send();
   };
-  await fleet.finish(copy(undefined));
-  deepStrictEqual(requests, ["query"]);
+  await fleet.finish(copy(write));
+  deepStrictEqual([requests, written.length], [["query"], 1]);
   await fleet.finish(a.client.setQuota("shop", { executorPercent: 20 }));
-  await fleet.finish(copy(undefined));
-  equal((await fleet.finish(b.client.quotas()))[0]!.executorPercent, 20);
+  await fleet.finish(copy(write));
+  equal(written.length, 2);
 });
 
 Deno.test("foreign key switches move, and an unfinished keyed request has an unknown outcome afterward", async () => {

@@ -48,11 +48,6 @@ export function versionDifference(source: ClusterOptions, target: ClusterOptions
   return `cluster ${source.name} runs walraft ${newest}, but ${target.name} runs ${oldest}; upgrade ${target.name} first`;
 }
 
-/** Such a node ignores a repair if it becomes the leader, and rejects newer steps even as a follower. */
-export function hasRelease07({ nodes }: ClusterOptions): boolean {
-  return nodes.some(({ version }) => compareVersions(version, "0.8.0-dev") < 0);
-}
-
 /** A development version precedes its release. Development versions of one release have no order. */
 function compareVersions(first: string, second: string): number {
   const partsOf = (version: string): number[] => {

@@ -2,7 +2,7 @@ import { doesNotMatch, equal, match } from "node:assert/strict";
 import { assertRejected, options } from "../../../tests/support/parsed_line.ts";
 import { sharedOptions } from "../../node/shared_options.ts";
 import { SERVE } from "../node/serve.ts";
-import { type ClusterOptions, hasRelease07, optionDifference, versionDifference } from "./node_options.ts";
+import { type ClusterOptions, optionDifference, versionDifference } from "./node_options.ts";
 
 const SECRET = "admin-secret-0123456789";
 const PROVIDER =
@@ -36,8 +36,6 @@ Deno.test("no node of the target may be older than a node of the source", () => 
   equal(isRefused("0.7.0-dev.gb", "0.7.0-dev.ga"), false);
   equal(isRefused("0.7.0", "0.7.0-dev.ga"), true);
   equal(isRefused("0.7.0 0.8.0", "0.8.0 0.7.1"), true);
-  equal(hasRelease07(running("a", "0.8.0 0.7.0")), true);
-  equal(hasRelease07(running("a", "0.8.0 0.8.0-dev.ga")), false);
 });
 
 Deno.test("fleet and move reject an incomplete command line", () => {

@@ -2,21 +2,15 @@
 import { twoCopiesText } from "../../../core/base/failures/move_errors.ts";
 import type { FleetCluster } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
-import { hasRelease07, optionsOf } from "./node_options.ts";
 import { type FleetContext, onEach, ownPeer, type Peer, peersOf, requireFleet } from "./peers.ts";
 import { repairStore } from "./repair_store.ts";
-import { isUnknownStep } from "./run_step.ts";
 
 /** The interval between progress lines. */
 const PROGRESS_MS = 2_000;
-const UPGRADE = "it runs an older version of walraft; upgrade all its nodes";
 
 export async function repairFleet(context: FleetContext): Promise<number> {
   const { output } = context;
   const peers = await restoreRosters(context);
-  await onEach(peers, "repair the store with", async (peer) => {
-    if (hasRelease07(await optionsOf(peer))) throw new Error(UPGRADE);
-  });
   let printedMs = performance.now();
   const { nameCount, writtenCount, conflicts } = await repairStore({
     repair: crypto.randomUUID(),
@@ -51,12 +45,7 @@ export async function repairFleet(context: FleetContext): Promise<number> {
 async function restoreRosters(context: FleetContext): Promise<Peer[]> {
   const own = await ownPeer((await requireFleet(context, "stale")).cluster, context);
   const restore = (peers: readonly Peer[]): Promise<(readonly FleetCluster[])[]> =>
-    onEach(peers, "repair the store with", async ({ step }) => {
-      const { clusters } = await step("restore_rosters", {}).catch((error) => {
-        throw isUnknownStep(error) ? new Error(UPGRADE) : error;
-      });
-      return clusters;
-    });
+    onEach(peers, "repair the store with", async ({ step }) => (await step("restore_rosters", {})).clusters);
   const withDatabases = (clusters: readonly FleetCluster[]): Peer[] =>
     peersOf(clusters.filter(({ state }) => state !== "joining"), context);
   const [known] = await restore([own]);

@@ -1,6 +1,5 @@
 import { fixedLimits } from "../../client/calls/call_limits.ts";
 import { Client } from "../../client/client.ts";
-import { isWalraftError } from "../../client/mod.ts";
 import { toNodeTimeoutMs } from "../../client/values/call_arguments.ts";
 import type { CallOptions } from "../../client/values/row_types.ts";
 import type { RunStep } from "./move_database.ts";
@@ -27,11 +26,6 @@ export function stepsOf(client: Client, options: CallOptions = {}): RunStep {
     });
     return withPages(response) as never;
   };
-}
-
-/** Whether a cluster rejected a step because it runs a release that lacks it. */
-export function isUnknownStep(error: unknown): boolean {
-  return isWalraftError(error, "bad_request") && error.details.field === "step";
 }
 
 /** Decodes a chunk, or the first chunk of a round. */

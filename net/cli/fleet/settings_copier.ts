@@ -36,8 +36,8 @@ export class SettingsCopier {
    * need no fence, because they are only ever added, and all databases share them.
    */
   copying(name: string): MovePlan["copySettings"] {
-    let copied: Reading & { readonly write: WriteSettings | undefined } | undefined;
-    const copy = async (write: WriteSettings | undefined): Promise<void> => {
+    let copied: Reading & { readonly write: WriteSettings } | undefined;
+    const copy = async (write: WriteSettings): Promise<void> => {
       // Between two attempts, another mover may have written to the target.
       if (copied?.write !== write) copied = undefined;
       const settings = await this.#source.read(name, copied?.tokenIds ?? []);
@@ -54,20 +54,19 @@ export class SettingsCopier {
       for (const [hash] of reading.settings.rows.own_tables ?? []) {
         await this.#once(`code ${hash}`, () => this.#copyCode(String(hash)));
       }
-      if (statements.length > 0) await this.#write(statements, write);
+      if (statements.length > 0) {
+        await write(
+          statements.map(({ sql, params = [] }) => ({
+            sql,
+            parameters: params as (string | number | null)[],
+          })),
+        );
+      }
       copied = { ...reading, write };
     };
     // A call from a failed attempt may still be running, and must not write after a later one.
     let last = Promise.resolve();
     return (write) => last = last.catch(() => {}).then(() => copy(write));
-  }
-
-  async #write(statements: readonly SqlStatement[], write: WriteSettings | undefined): Promise<void> {
-    const { client, call } = this.#target.peer;
-    if (write === undefined) return void await writeSettings(client, statements, call);
-    await write(
-      statements.map(({ sql, params = [] }) => ({ sql, parameters: params as (string | number | null)[] })),
-    );
   }
 
   /** Reads both copies of every MySQL account that has access to the database in either cluster. */

@@ -4,7 +4,7 @@ import { importIntoNew, type ImportResult } from "../../tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";
-import { type Destination, replaceDatabase } from "../backup/kept_copy.ts";
+import { type Keeping, replaceDatabase } from "../backup/kept_copy.ts";
 import { buildNativeFile, type ScriptOutcome, sendScript } from "./load_script.ts";
 import { otherFormat } from "../backup/other_formats.ts";
 import { shellQuote } from "../backup/shell_word.ts";
@@ -204,7 +204,7 @@ function uploadFile(
   context: ClientContext,
 ): Promise<Uploaded> {
   const options = { timeoutMs, ifUnchangedSince: replace ? undefined : index };
-  const send = ({ name, keeping }: Destination, file: Source): Promise<Uploaded> =>
-    upload(context.client, name, file, { ...options, ...keeping }, context);
+  const send = (keeping: Keeping, file: Source): Promise<Uploaded> =>
+    upload(context.client, database, file, { ...options, ...keeping }, context);
   return replaceDatabase({ database, hasTables, keepCopy, source, timeoutMs, send }, context);
 }

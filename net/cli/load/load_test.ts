@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
-import { failure } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect, isWalraftError } from "../../client/mod.ts";
 import { LOAD, type LoadOptions } from "./load.ts";
@@ -520,11 +519,5 @@ Deno.test("load does not overwrite concurrent writes without --replace", async (
       new URL(path, node.url).searchParams.get("if_unchanged_since")
     );
     assert.deepEqual(conditions, ["0", null, "0", "13"]);
-
-    node.script = ({ method }) =>
-      method === "PUT"
-        ? failure("bad_request", { field: "query.if_unchanged_since" }, 400)
-        : failure("database_not_found", {}, 404);
-    await assert.rejects(load("a.db", undefined), /the node has an older version .* use --replace/);
   });
 });

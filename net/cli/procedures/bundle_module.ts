@@ -93,7 +93,7 @@ interface Parts {
   readonly hasMore: boolean;
   /** Whether to define all provided globals as properties of `globalThis`. */
   readonly setsGlobals: boolean;
-  /** Whether the module uses `currentUser` or `ProcedureError`, which older nodes do not support. */
+  /** Whether the module uses `currentUser` or `ProcedureError`, which are part of contract 2. */
   readonly needsContract2: boolean;
 }
 

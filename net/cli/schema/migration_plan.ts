@@ -44,7 +44,7 @@ export async function planMigrations(
   const skipped = files.filter((file) => !repeatable.includes(file) && skipReason(file, first) !== undefined);
   const special = new Set([...repeatable, ...skipped]);
   const applied = special.size === 0 ? [] : await readApplied(db, call, mustExist);
-  // Releases up to 0.4 applied every file once, in name order. A database that started that way must continue.
+  // A history that release 0.4 or earlier recorded has every file once, in name order, and must continue that way.
   const early = files.find((file, i) => special.has(file) && isSameMigration(applied[i]?.sql, file.sql));
   const versioned = files.filter((file) => !special.has(file));
   if (early !== undefined && applied.some(({ sql }, i) => !isSameMigration(versioned[i]?.sql, sql))) {

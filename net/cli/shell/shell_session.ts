@@ -331,7 +331,7 @@ export class ShellSession implements AsyncDisposable {
     }
   }
 
-  /** Runs a script's VACUUM. A failure is only a warning, because scripts written for 0.4 and earlier ran without it. */
+  /** Runs a script's VACUUM. A failure is only a warning, because the data is the same without it. */
   async #vacuum(statement: StatementText, signal: AbortSignal): Promise<void> {
     try {
       if (this.runner.dryRun) return;

@@ -1,5 +1,5 @@
 import { DEFER_FOREIGN_KEYS, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { isWalraftError, type QueryOptions, type SqlParameters } from "../../client/mod.ts";
+import { type QueryOptions, type SqlParameters } from "../../client/mod.ts";
 import type { ImportDatabase } from "../../tabular/import_rows.ts";
 import { Transaction } from "../../client/transactions/transaction.ts";
 import type { SqlText } from "../../client/values/call_arguments.ts";
@@ -18,10 +18,7 @@ export function importOutside(database: ImportDatabase, foreignKeys: "on" | "off
     batch: (statements, options) => database.batch(statements, { ...options, foreignKeys: "unchecked" }),
     transaction: (work, options) =>
       database.transaction(async (tx) => {
-        // Nodes before 0.5 keep foreign keys on, which still suits valid rows.
-        await tx.run(modeStatement("off")).catch((error) => {
-          if (!isWalraftError(error, "statement_refused")) throw error;
-        });
+        await tx.run(modeStatement("off"));
         return await work(tx);
       }, options),
   };

@@ -52,7 +52,7 @@ export function queryOverrides(
   if (headers.length === 0) return assigned;
   for (const comment of overrideComments(file)) {
     const at = headers.findLastIndex(({ start }) => start < comment.start);
-    // Version 0.6 accepted any comment before the first query.
+    // A comment before the first query may be the file's description.
     const complain = (problem: string): void =>
       report[at < 0 ? "warn" : "error"](located(file, comment.start, problem));
     const override = overrideOf(comment);

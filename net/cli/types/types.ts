@@ -2,7 +2,7 @@ import type { Database } from "../../client/mod.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { generateTypes, isCurrent, isCurrentWithoutMarks, saveTypes } from "./types_file.ts";
+import { generateTypes, isCurrent, saveTypes } from "./types_file.ts";
 
 /** The options that `walraft dev` shares. */
 export const TYPE_OPTIONS = [
@@ -90,10 +90,7 @@ file is unchanged. --migrations, --output and --check are read only from the com
       );
     if (path === undefined) output.stdout(text);
     else if (check && !await isCurrent(path, text)) {
-      if (!await isCurrentWithoutMarks(path, text)) {
-        throw new Error(`${path} is out of date; run this command without --check`);
-      }
-      output.stdout(`${path} is up to date\n`);
+      throw new Error(`${path} is out of date; run this command without --check`);
     } else {
       const hasChanged = await saveTypes(path, text, "--output");
       output.stdout(hasChanged ? `wrote ${path}\n` : `${path} is up to date\n`);

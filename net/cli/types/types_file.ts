@@ -18,7 +18,6 @@ export interface TypeOptions {
 }
 
 const GENERATED = /^\s*(?:\/\/ Row types (?:for|and) |$)/;
-const MARKED_WRITE = /^ {2}return (?:globalThis\.)?Object\.assign\((sql<[^]*?`), \{ isWrite: true \}\);$/gm;
 
 /** @throws Error with one line for each problem in the queries and overrides */
 export async function generateTypes(
@@ -63,11 +62,6 @@ export async function generateTypes(
 /** Ignores line endings, which Git may change on checkout. */
 export async function isCurrent(path: string, text: string): Promise<boolean> {
   return existsSync(path) && (await Deno.readTextFile(path)).replaceAll("\r\n", "\n") === text;
-}
-
-/** Whether the file lacks only the marks on writes, which version 0.6 did not generate. */
-export function isCurrentWithoutMarks(path: string, text: string): Promise<boolean> {
-  return isCurrent(path, text.replaceAll(MARKED_WRITE, "  return $1;"));
 }
 
 /**

@@ -60,7 +60,7 @@ async function adviceFor(
     params: [root],
   });
   if (typeof table !== "string" || table.startsWith("sqlite_")) return undefined;
-  // The alias keeps this query out of the statistics of older nodes.
+  // The alias marks this query as internal in the statistics.
   const rows = await read({
     sql: `SELECT 1 AS _walraft FROM ${quoteName(table)} LIMIT 1 OFFSET ${ROWS_MIN - 1}`,
   });

@@ -1,12 +1,7 @@
 import { useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { isDeliberate } from "../../../core/base/failures/deliberate_errors.ts";
-import {
-  isWalraftError,
-  type RecentStatement,
-  type StatementIdentity,
-  type Statistics,
-} from "../../client/mod.ts";
+import { type RecentStatement, type StatementIdentity, type Statistics } from "../../client/mod.ts";
 import { formatCount, formatDuration } from "../parts/format.ts";
 import type { Loaded } from "../parts/use_loaded.ts";
 import { go, toHash, usePlace } from "../place.ts";
@@ -17,7 +12,6 @@ import {
   keyOf,
   ONE_DATABASE,
   type Period,
-  type PeriodStatistics,
   statementsLink,
   useStatistics,
   withoutInternal,
@@ -152,22 +146,12 @@ function useSelectable(props: ViewProps, database: string | undefined, { period,
   };
 }
 
-function Problems({ value, error }: Loaded<PeriodStatistics>) {
-  if (isWalraftError(error, "not_found")) {
-    return <p class="warning">This node's release keeps no statistics. Upgrade it to see them.</p>;
-  }
+function Problems({ value, error }: Loaded<Statistics>) {
   if (error !== undefined) return <p role="alert">Cannot load the statistics: {messageOf(error)}</p>;
   if (value === undefined) return <p class="quiet">Loading…</p>;
-  if (value.lacksPeriod) {
-    return (
-      <p class="warning">
-        A node with an older release responded, so these are totals since each node started.
-      </p>
-    );
-  }
   if (value.silentMembers.length === 0) return null;
   const nodes = value.silentMembers.map((id) => `node ${id}`).join(", ");
-  return <p class="warning">These figures omit {nodes} (no response, or an older release).</p>;
+  return <p class="warning">These figures omit {nodes} (no response).</p>;
 }
 
 function DatabaseTotals({ databases }: Statistics) {

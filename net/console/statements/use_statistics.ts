@@ -1,6 +1,5 @@
 import {
   type Client,
-  isWalraftError,
   type StatementIdentity,
   type StatementStatistics,
   type Statistics,
@@ -17,24 +16,19 @@ export const ONE_DATABASE = "only";
 
 export type Period = NonNullable<StatisticsOptions["period"]>;
 
-export interface PeriodStatistics extends Statistics {
-  /** Set if the responding node's release has no recent figures, so that these are totals. */
-  readonly lacksPeriod?: boolean;
-}
-
 /** @param database undefined for all databases that the token can read */
 export function useStatistics(
   client: Client,
   database: string | undefined,
   period: Period = "all",
-): Loaded<PeriodStatistics> {
+): Loaded<Statistics> {
   const source = database === undefined ? client : client.database(database);
-  const load = (signal: AbortSignal): Promise<PeriodStatistics> =>
-    source.statistics({ signal, period }).catch(async (error) => {
-      if (period === "all" || !isWalraftError(error, "bad_request")) throw error;
-      return { ...await source.statistics({ signal }), lacksPeriod: true };
-    });
-  return useLive(load, [client, database, period], true, PAUSE_MS);
+  return useLive(
+    (signal) => source.statistics({ signal, period }),
+    [client, database, period],
+    true,
+    PAUSE_MS,
+  );
 }
 
 export function withoutInternal(statistics: Statistics): Statistics {

@@ -10,7 +10,6 @@ import { HOLDS_TABLE } from "../../../../core/group/holds/hold_table.ts";
 import { RECORD_TABLE } from "../../../../core/group/mounts/record_table.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { timeText } from "../../../../core/base/text/time_text.ts";
-import { isWalraftError } from "../../../client/mod.ts";
 import { EXIT } from "../../command.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
 import { UsageError } from "../../../common/usage_error.ts";
@@ -191,11 +190,7 @@ async function takeOver(
   fingerprint: string,
   { client, signal }: ClientContext,
 ): Promise<string> {
-  const { archive, continued } = await client.takeOverArchive(fingerprint, { signal }).catch((error) => {
-    // Older nodes do not have this route.
-    if (isWalraftError(error, "not_found")) return { archive: undefined, continued: false };
-    throw error;
-  });
+  const { archive, continued } = await client.takeOverArchive(fingerprint, { signal });
   if (continued) return `The cluster now archives to ${archive}`;
   if (archive === undefined) return `${name} is unchanged; this cluster has no archive (see serve --archive)`;
   if (archive === name) {

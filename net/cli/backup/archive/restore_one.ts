@@ -9,10 +9,9 @@ import { ProgressBar } from "../../terminal/progress_bar.ts";
 import { formatBytes } from "../../../common/format_bytes.ts";
 import { openStream } from "../file_stream.ts";
 import { findReplaced } from "../fleet_restore.ts";
-import { type Destination, replaceDatabase } from "../kept_copy.ts";
+import { type Keeping, replaceDatabase } from "../kept_copy.ts";
 import { noteRestOfMount } from "../mount_groups.ts";
 import { openSource } from "../source.ts";
-import { uploadWithMark } from "../undone_mark.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { printWarnings } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
@@ -92,17 +91,14 @@ export async function restoreOne(
   // that mark. Preserve the mark only if the name is unchanged. Under another name, the copy becomes an
   // ordinary database, like a branch.
   const isUndone = file.isUndone === true && name === directory;
-  const send = ({ name: to, keeping }: Destination) =>
-    uploadWithMark(
-      to,
-      isUndone && keeping === undefined,
-      (mark) =>
-        withTokenWarning(to, context, () =>
-          client.database(to).restore(open, { ...call, ...mark, ...keeping })),
-      context,
-    ).catch((error) => {
-      throw explainUnknownOutcome(error, to);
-    });
+  const send = (keeping: Keeping) => {
+    const options = { ...call, ...keeping, ...isUndone && keeping.keepAs === undefined && { undone: true } };
+    return withTokenWarning(name, context, () => client.database(name).restore(open, options)).catch(
+      (error) => {
+        throw explainUnknownOutcome(error, name);
+      },
+    );
+  };
   const fetched = await openSource(file.path, context);
   const { warnings } = await replaceDatabase(
     {

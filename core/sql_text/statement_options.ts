@@ -8,7 +8,10 @@ import { startOfStatement } from "./sql_tokens.ts";
 export interface StatementOptions {
   /** Whether a write fires MySQL's triggers by MySQL's rules. */
   readonly hasMysqlRules?: boolean | undefined;
-  /** For MySQL's `sqlite` dialect: declared types get the prefix `untyped`, and functions use `runUntyped`. */
+  /**
+   * Declared types get the prefix `untyped`, and functions use `runUntyped`.
+   * Remove after 0.14: only a 0.13.0 node sends this, for MySQL's former `sqlite` dialect.
+   */
   readonly isUntyped?: boolean | undefined;
   /** The types to report for a query's columns, separated by `|`. An empty one leaves the declared type. */
   readonly columnTypes?: string | undefined;

@@ -30,6 +30,11 @@ export const REMOVED_OPTIONS: ReadonlyMap<string, RemovedOption> = new Map([
   }],
   ["libsql-errors", LIBSQL_ERRORS],
   ["libsql-unique-code", LIBSQL_ERRORS],
+  ["release", {
+    commands: ["compat"],
+    advice:
+      "use --convert to leave an older release's settings, or --mysql-timestamps to declare local times",
+  }],
   ["mysql-dialect", {
     commands: ["compat"],
     advice: "remove it, because MySQL clients always use MySQL's dialect",

@@ -56,7 +56,7 @@ async function joins(fleet: ProcessFleet): Promise<void> {
   ];
   await a.revokeToken(revoked.id);
   await a.setQuota("*", { writesPerSecond: 5_000 });
-  await a.setCompatibility("*", { release: "0.4" });
+  await a.setCompatibility("*", { mysqlSqlMode: "TRADITIONAL" });
   match(await fleet.fails("b", "fleet", "join", "b"), /has no fleet; run walraft fleet init/);
   for (let run = 0; run < 2; run++) match(await fleet.ok("a", "fleet", "init", "a"), /a is a member/);
   match(await fleet.fails("b", "fleet", "join", "b"), /clusters b and a differ in --jwt-key-file/);
@@ -164,23 +164,26 @@ async function movesSettings(fleet: ProcessFleet): Promise<void> {
   deepStrictEqual(await changesIn(b), ["reset"]);
 
   await rejects(a.setQuota("shop", { executorPercent: 25 }), { code: "database_moved" });
-  await rejects(a.setCompatibility("shop", { release: "0.5" }), { code: "database_moved" });
+  await rejects(a.setCompatibility("shop", { mysqlSqlMode: "" }), { code: "database_moved" });
   await fleet.client("a").setQuota("shop", { executorPercent: 25 });
   match(await fleet.ok("a", "quota", "shop"), /^shop .* 25%$/m);
-  match(await fleet.ok("a", "compat", "shop", "--mysql-dialect", "sqlite"), /^shop +sqlite /m);
+  match(
+    await fleet.ok("a", "compat", "shop", "--mysql-sql-mode", "pipes_as_concat"),
+    /^shop +- +PIPES_AS_CONCAT /m,
+  );
   await fleet.ok("a", "move", "shop", "--to", "a");
   deepStrictEqual((await a.quotas()).at(-1), { ...quota, executorPercent: 25 });
-  equal((await a.compatibility()).at(-1)!.mysqlDialect, "sqlite");
+  equal((await a.compatibility()).at(-1)!.mysqlSqlMode, "PIPES_AS_CONCAT");
   deepStrictEqual(await changesIn(a), ["reset"]);
   await b.setQuota("*", { sizeBytes: null });
 }
 
 async function movesMysql(fleet: ProcessFleet): Promise<void> {
   const zone = ["USE wiki", "SET time_zone = '+02:00'"];
-  await pinned(fleet, "b").setCompatibility("*", { release: "0.5" });
+  await mysql(fleet, "a", (client) => client.run("CREATE DATABASE wiki"));
+  await fleet.ok("a", "compat", "wiki", "--mysql-timestamps", "local");
   await mysql(fleet, "a", (client) =>
     client.run(
-      "CREATE DATABASE wiki",
       ...zone,
       "CREATE TABLE page (at TIMESTAMP)",
       "INSERT INTO page VALUES ('2026-01-01 12:00:00')",
@@ -197,6 +200,9 @@ async function movesMysql(fleet: ProcessFleet): Promise<void> {
 
   const read = (client: PacketClient) => client.run(...zone).then(() => client.rows("SELECT at FROM page"));
   deepStrictEqual(await mysql(fleet, "b", read, ["app", "first"]), [["2026-01-01 12:00:00"]]);
+  const relayed = (client: PacketClient) =>
+    client.run(zone[1]!).then(() => client.rows("SELECT at FROM wiki.page"));
+  deepStrictEqual(await mysql(fleet, "a", relayed), [["2026-01-01 12:00:00"]]);
   await rejects(mysql(fleet, "b", (client) => client.run("DROP USER app")), /walraft token revoke/);
   await fleet.ok("b", "token", "revoke", "app@%");
   doesNotMatch(await fleet.ok("a", "token", "list"), /app@/);
@@ -223,9 +229,6 @@ async function selects(fleet: ProcessFleet): Promise<void> {
     await fleet.fails("a", "move", "team-1,_walraft", "--to", "b"),
     /its own settings[^]*Nothing was moved/,
   );
-  await pinned(fleet, "b").setCompatibility("*", { mysqlDialect: "sqlite" });
-  match(await fleet.fails("a", "move", "team-1", "--to", "b"), /default --mysql-dialect sqlite of cluster b/);
-  await pinned(fleet, "b").setCompatibility("*", { mysqlDialect: null });
   deepStrictEqual(await results("--dry-run"), [["would_move", "would_move"], 0]);
   equal((await a.databasesMatching("team-*")).length, 2);
 

@@ -1,5 +1,5 @@
-/** Tests MySQL and libSQL clients across upgrades from earlier releases. */
-import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+/** Tests MySQL clients across upgrades from earlier releases. */
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { PacketClient } from "../mysql/packet_client.ts";
 import {
   PEOPLE,
@@ -9,19 +9,14 @@ import {
   PROGRAM_0_4,
   runProgram,
 } from "../mysql/upgrade_programs.ts";
-import {
-  extractRelease,
-  RELEASE_0_12,
-  RELEASE_0_2,
-  RELEASE_0_3,
-  RELEASE_0_4,
-  RELEASE_0_8,
-  testReleases,
-} from "./older_program.ts";
+import { LAST_RELEASE, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, testReleases } from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
-const FLAGS = ["--exit-with-parent", "--readers=1"];
+const FLAGS = ["--exit-with-parent", "--readers=1", "--cors-origin=https://*.app.example"];
+const UNCONVERTED = 1105;
+const IN_ZONE = "SET time_zone = '+02:00'";
+const WRITTEN = "2026-01-02 03:04:05";
 
 /** Starts a cluster of an earlier release in which each node also serves MySQL clients. */
 function fromRelease(
@@ -52,10 +47,27 @@ async function replace(cluster: ProcessCluster, node: NodeProcess, program: stri
   await cluster.ready();
 }
 
-async function compat(node: NodeProcess, ...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await walraft(["compat", "--url", node.url, ...words]);
+async function command(node: NodeProcess, ...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await walraft([...words, "--url", node.url]);
   strictEqual(code, 0, stderr);
   return stdout;
+}
+
+/** Returns whether the node accepts a login. */
+async function logIn(node: NodeProcess): Promise<boolean> {
+  const client = await PacketClient.connect(node.protocolPort);
+  return await client.logIn("anyone").finally(() => client.close()) === 0;
+}
+
+async function allowsSubdomain(node: NodeProcess): Promise<boolean> {
+  const response = await fetch(`${node.url}/livez`, { headers: { origin: "https://a.app.example" } });
+  await response.body?.cancel();
+  return response.headers.has("access-control-allow-origin");
+}
+
+/** Stores settings through a node of the last release. */
+async function setOld(node: NodeProcess, database: string, settings: object): Promise<void> {
+  strictEqual((await node.request("POST", "/v1/compatibility", { database, ...settings })).status, 200);
 }
 
 async function run(node: NodeProcess, program: Program): Promise<void> {
@@ -63,86 +75,90 @@ async function run(node: NodeProcess, program: Program): Promise<void> {
   await runProgram(client, program);
 }
 
-for (
-  const [commit, program, kept] of [
-    [RELEASE_0_2, PROGRAM_0_2, "unknown"],
-    [RELEASE_0_3, PROGRAM_0_3, "unknown"],
-    [RELEASE_0_4, PROGRAM_0_4, "0.4"],
-  ] as const
-) {
-  fromRelease("a program runs unchanged after an upgrade", commit, 1, async (cluster) => {
-    const [node] = cluster.nodes as [NodeProcess];
-    await run(node, [[PEOPLE], ...program]);
-    // The second start must not mistake the new table for a trace of release 0.4.
-    for (const table of ["a", "b"]) {
+const OLD_PROGRAMS = [[RELEASE_0_2, PROGRAM_0_2], [RELEASE_0_3, PROGRAM_0_3], [
+  RELEASE_0_4,
+  PROGRAM_0_4,
+]] as const;
+
+for (const [commit, program] of OLD_PROGRAMS) {
+  fromRelease(
+    "a program and its data keep their meaning through a conversion",
+    commit,
+    1,
+    async (cluster) => {
+      const [node] = cluster.nodes as [NodeProcess];
+      const stored = async (): Promise<unknown> => {
+        using client = await connect(node);
+        await client.run(IN_ZONE);
+        return await client.rows("SELECT * FROM v");
+      };
+      await run(node, [[PEOPLE], ...program, [
+        "CREATE VIEW v AS SELECT area || phone AS joined, id / 2 AS half, seen FROM p",
+      ]]);
+      const before = await stored();
       await replace(cluster, node, PRESENT_PROGRAM);
-      await run(node, [...program, ["SELECT @@walraft_release", kept], [`CREATE TABLE ${table} (n INT)`]]);
-    }
-  });
+      deepStrictEqual([await logIn(node), await allowsSubdomain(node)], [false, false]);
+
+      const { code, stdout, stderr } = await walraft(["compat", "--convert", "--url", node.url]);
+      match(
+        stdout + stderr,
+        /gain access:\n +--cors-origin https:\/\/\*\.app\.example on node 1\n.*pass --yes/,
+      );
+      deepStrictEqual([code, await logIn(node)], [1, false]);
+
+      await command(node, "compat", "--convert", "--yes");
+      deepStrictEqual([await stored(), await allowsSubdomain(node)], [before, true]);
+      await run(node, program);
+    },
+  );
 }
 
-fromRelease("a marked table shows that a cluster also ran 0.4", RELEASE_0_3, 1, async (cluster) => {
-  const [node] = cluster.nodes as [NodeProcess];
-  await replace(cluster, node, (await extractRelease(RELEASE_0_4)).program);
-  await run(node, [[PEOPLE]]);
-  match(await compat(node, "main", "--mysql-unmarked-tables", "checked"), /^main .* checked$/m);
-  await replace(cluster, node, PRESENT_PROGRAM);
-  await run(node, [["SELECT @@walraft_release, '1' || '0'", "0.4|1"], ...PROGRAM_0_4]);
-});
+fromRelease(
+  "a conversion waits for every node, and a backup keeps its mark",
+  LAST_RELEASE,
+  2,
+  async (cluster) => {
+    const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
+    const read = (database: string, expected: string | number): Program => [
+      [IN_ZONE],
+      [`SELECT at FROM ${database}.t`, expected],
+    ];
+    await setOld(first, "shop", { release: "0.4" });
+    await run(first, [["CREATE DATABASE shop"], ["USE shop"], [IN_ZONE], [
+      "CREATE TABLE t (at TIMESTAMP NULL)",
+    ], [
+      `INSERT INTO t VALUES ('${WRITTEN}')`,
+    ]]);
+    await replace(cluster, first, PRESENT_PROGRAM);
+    await run(first, read("shop", UNCONVERTED));
+    for (const node of [first, second]) {
+      const { code, stderr } = await walraft(["compat", "--convert", "--yes", "--url", node.url]);
+      deepStrictEqual([code, /upgrade/i.test(stderr)], [1, true], stderr);
+    }
+    const directory = await Deno.makeTempDir();
+    try {
+      await command(first, "backup", "shop", `${directory}/before.db`);
+      await replace(cluster, second, PRESENT_PROGRAM);
+      await command(second, "compat", "--convert", "--yes");
+      await command(first, "backup", "shop", `${directory}/after.db`, "--level", "stale");
+      for (const name of ["before", "after"]) {
+        await command(
+          first,
+          "restore",
+          name,
+          `${directory}/${name}.db`,
+        );
+      }
+    } finally {
+      await Deno.remove(directory, { recursive: true });
+    }
+    await run(first, [...read("shop", WRITTEN), ...read("after", WRITTEN), ...read("before", UNCONVERTED)]);
+    await command(first, "compat", "before", "--convert", "--yes");
+    await run(first, read("before", WRITTEN));
+  },
+);
 
-fromRelease("compatibility settings apply from the first statement", RELEASE_0_2, 1, async (cluster) => {
-  const [node] = cluster.nodes as [NodeProcess];
-  const duplicateCodes = async (): Promise<string[]> => {
-    const stmt = { sql: "INSERT INTO t VALUES ('aB')" };
-    const requests = [{ type: "execute", stmt }, { type: "sequence", ...stmt }, { type: "close" }];
-    const { results } = (await node.request("POST", "/v2/pipeline", { requests })).body;
-    const single = (await node.request("POST", "/v1/execute", { stmt })).body;
-    return [results[0].error.code, results[1].error.code, single.code];
-  };
-  {
-    using client = await connect(node);
-    await client.run(
-      "CREATE TABLE t (a VARCHAR(2) UNIQUE)",
-      "INSERT INTO t VALUES ('aB')",
-      "CREATE DATABASE other",
-    );
-  }
-  const before = await duplicateCodes();
-  await compat(node, "main", "--mysql-dialect", "sqlite");
-  await compat(node, "--libsql-unique-code", "SQLITE_CONSTRAINT", "--mysql-sql-mode", "pipes_as_concat");
-  await replace(cluster, node, PRESENT_PROGRAM);
-
-  using client = await connect(node);
-  const results = (): Promise<unknown> => client.rows("SELECT 5 / 2, '1' || '0'");
-  deepStrictEqual([await results(), await duplicateCodes()], [[["2", "10"]], before]);
-  await client.run("USE other");
-  deepStrictEqual(await results(), [["2.5000", "10"]]);
-  await client.run("SET walraft_dialect = sqlite");
-  deepStrictEqual(await results(), [["2", "10"]]);
-  await client.run("SET walraft_dialect = DEFAULT");
-
-  // A change reaches open connections.
-  match(await compat(node, "--remove"), /^main +sqlite( +-){4}$/m);
-  await compat(node, "--release", "0.5");
-  deepStrictEqual(await results(), [["2.5000", "1"]]);
-  deepStrictEqual(await duplicateCodes(), before.map(() => "SQLITE_CONSTRAINT_UNIQUE"));
-});
-
-fromRelease("compat --remove works on an older node, also after a drop", RELEASE_0_12, 1, async (cluster) => {
-  const [node] = cluster.nodes as [NodeProcess];
-  await node.execute("CREATE TABLE t (a)");
-  await compat(node, "main", "--mysql-dialect", "sqlite", "--libsql-errors", "libsql");
-  await node.request("DELETE", "/v1/databases/main");
-  await compat(node, "gone", "--mysql-dialect", "sqlite");
-  for (const database of ["main", "gone"]) await compat(node, database, "--remove");
-  await replace(cluster, node, PRESENT_PROGRAM);
-  doesNotMatch(await compat(node), /^(?:main|gone) /m);
-});
-
-/**
- * The default translation of each statement uses a function or collation that release 0.3 lacks. These
- * statements must therefore be translated specifically for that release.
- */
+/** These statements use many of walraft's own functions and collations. */
 const STATEMENTS = [
   "INSERT INTO t (name, price, at) VALUES ('Émile', 0.30 - 0.10, '2026-01-02T03:04:05.000Z')",
   "UPDATE t SET price = price * 3 + '1', at = DATE_ADD(at, INTERVAL 1 DAY), name = CONCAT(name, '') WHERE name = 'Émile'",
@@ -154,7 +170,7 @@ const STATEMENTS = [
 
 fromRelease(
   "no MySQL statement fails in a rolling upgrade or downgrade",
-  RELEASE_0_3,
+  LAST_RELEASE,
   3,
   async (cluster, older) => {
     const [first, second, third] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
@@ -170,8 +186,6 @@ fromRelease(
         await client.run(...STATEMENTS, "BEGIN", ...STATEMENTS, "COMMIT");
       }
     };
-    const foldsUnicode = async (client: PacketClient): Promise<boolean> =>
-      await client.value("SELECT 'É' = 'é'") === "1";
     {
       using client = await connect(first);
       await client.run(
@@ -185,22 +199,20 @@ fromRelease(
     const unchanged = { changes: 0, insertId: 0 };
     for (const leader of [first, third]) {
       await work(leader);
-      deepStrictEqual([await update("Zoë"), await foldsUnicode(client)], [unchanged, false]);
+      deepStrictEqual(await update("Zoë"), unchanged);
     }
     for (const node of [first, second]) await replace(cluster, node, PRESENT_PROGRAM);
-    await eventually("the upgrade is complete", () => foldsUnicode(client));
-    strictEqual(await client.value("SELECT @@walraft_release"), "0.3");
     await work(first);
     deepStrictEqual(await update("Zoë"), unchanged);
     await replace(cluster, first, older);
     await work(first);
-    deepStrictEqual([await update("Zoë"), await foldsUnicode(client)], [unchanged, false]);
+    deepStrictEqual(await update("Zoë"), unchanged);
   },
 );
 
 fromRelease(
   "statement options and idempotency keys work at each step of an upgrade",
-  RELEASE_0_8,
+  LAST_RELEASE,
   2,
   async (cluster) => {
     const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
@@ -211,11 +223,7 @@ fromRelease(
       ["CREATE TRIGGER gone AFTER DELETE ON t FOR EACH ROW INSERT INTO log VALUES (OLD.id)"],
     ]);
     // Each of these would fail if it ran again.
-    const keyed = [
-      "/*mysql*/INSERT INTO t VALUES (1, NULL)",
-      '/*dqlite quoted_strings*/INSERT INTO t VALUES (2, "2020-01-02")',
-      "DROP/*rebuild*//*filled %7B%22filled%22%3A%5B%5D%2C%22copies%22%3A%5B%5D%7D*/ TABLE old",
-    ];
+    const keyed = ["INSERT INTO t VALUES (1, NULL)", "DROP TABLE old"];
     const check = async (node: NodeProcess): Promise<unknown> => {
       for (const [at, sql] of keyed.entries()) {
         const { status, body } = await node.execute(sql, [], { "idempotency-key": `key-${at}` });

@@ -136,55 +136,45 @@ Deno.test("REVOKE on all databases removes the admin role only if it takes a per
   });
 });
 
-for (const isNew of [true, false]) {
-  Deno.test(`hosts, TRIGGER and PASSWORD EXPIRE on ${isNew ? "a new" : "an upgraded"} cluster`, async () => {
-    await withServer(TOKEN, async (port, access, events) => {
-      access.compatibility.release = () => isNew ? "0.5" : "0.4";
-      const admin = (await logIn(port, "admin", TOKEN))!;
-      const warningsOf = async (sql: string): Promise<string> => {
-        await admin.run(sql);
-        return String(await admin.rows("SHOW WARNINGS"));
-      };
-      const accountOf = async (user: string, password: string): Promise<string | undefined> => {
-        const client = await logIn(port, user, password);
-        return await client?.value("SELECT CURRENT_USER()").finally(() => client.close());
-      };
-      // Each host is more specific than the one before it.
-      for (const host of ["%", "127.%.1", "127.0.0._", "127.0.0.0/255.0.0.0", "127.0.0.0/24", "127.0.0.1"]) {
-        strictEqual(
-          await warningsOf(`CREATE USER a@'${host}' IDENTIFIED BY 'p'`) === "",
-          isNew || host === "%",
-        );
-        await admin.run(`GRANT SELECT ON main.* TO a@'${host}'`);
-        strictEqual(await accountOf("a", "p"), `a@${isNew ? host : "%"}`);
-      }
-      await admin.run(
-        "ALTER USER a@'127.0.0.1' IDENTIFIED BY 'q'",
-        "CREATE USER b@'10.0.0.0/8' IDENTIFIED BY 'p'",
-      );
-      deepStrictEqual([await accountOf("a", "p"), await accountOf("b", "p")], [
-        isNew ? undefined : "a@%",
-        undefined,
-      ]);
-      strictEqual(events.length, isNew ? 0 : 1);
-      if (!isNew) match(JSON.stringify(events.pop()), /mysql_account_ambiguous.*"a@%".*"a@127\.%\.1"/);
-      match(await warningsOf("CREATE USER c@'web.example'"), /No client can log in/);
-      strictEqual(await errorOf(admin, "CREATE USER e PASSWORD EXPIRE"), isNew ? 1235 : undefined);
+Deno.test("account hosts, TRIGGER and PASSWORD EXPIRE follow MySQL's rules or fail", async () => {
+  await withServer(TOKEN, async (port) => {
+    const admin = (await logIn(port, "admin", TOKEN))!;
+    const warningsOf = async (sql: string): Promise<string> => {
+      await admin.run(sql);
+      return String(await admin.rows("SHOW WARNINGS"));
+    };
+    const accountOf = async (user: string, password: string): Promise<string | undefined> => {
+      const client = await logIn(port, user, password);
+      return await client?.value("SELECT CURRENT_USER()").finally(() => client.close());
+    };
+    // Each host is more specific than the one before it.
+    for (const host of ["%", "127.%.1", "127.0.0._", "127.0.0.0/255.0.0.0", "127.0.0.0/24", "127.0.0.1"]) {
+      strictEqual(await warningsOf(`CREATE USER a@'${host}' IDENTIFIED BY 'p'`), "");
+      await admin.run(`GRANT SELECT ON main.* TO a@'${host}'`);
+      strictEqual(await accountOf("a", "p"), `a@${host}`);
+    }
+    await admin.run(
+      "ALTER USER a@'127.0.0.1' IDENTIFIED BY 'q'",
+      "CREATE USER b@'10.0.0.0/8' IDENTIFIED BY 'p'",
+    );
+    deepStrictEqual([await accountOf("a", "p"), await accountOf("b", "p")], [
+      undefined,
+      undefined,
+    ]);
+    match(await warningsOf("CREATE USER c@'web.example'"), /No client can log in/);
+    strictEqual(await errorOf(admin, "CREATE USER e PASSWORD EXPIRE"), 1235);
 
-      match(
-        await warningsOf("GRANT SELECT, SHOW VIEW, TRIGGER, LOCK TABLES ON d.* TO a"),
-        isNew ? /did not receive TRIGGER on/ : /also received .*DROP/,
-      );
-      match(
-        String(await admin.rows("SHOW GRANTS FOR a")),
-        isNew ? /SELECT, SHOW VIEW ON `d`/ : /ALL PRIVILEGES ON `d`/,
-      );
-      for (const _ of [1, 2]) await accountOf("a", "p");
-      if (!isNew) match(JSON.stringify(events.pop()), /mysql_grants_unreviewed.*"a@%"/);
-      match(await warningsOf("GRANT INSERT ON e.* TO a"), /also received SELECT, UPDATE, DELETE/);
-      strictEqual(await warningsOf("GRANT ALL ON *.* TO a"), "");
-      match(await warningsOf("REVOKE DROP ON f.* FROM a"), /still has DROP/);
-      admin.close();
-    });
+    match(
+      await warningsOf("GRANT SELECT, SHOW VIEW, TRIGGER, LOCK TABLES ON d.* TO a"),
+      /did not receive TRIGGER on/,
+    );
+    match(
+      String(await admin.rows("SHOW GRANTS FOR a")),
+      /SELECT, SHOW VIEW ON `d`/,
+    );
+    match(await warningsOf("GRANT INSERT ON e.* TO a"), /also received SELECT, UPDATE, DELETE/);
+    strictEqual(await warningsOf("GRANT ALL ON *.* TO a"), "");
+    match(await warningsOf("REVOKE DROP ON f.* FROM a"), /still has DROP/);
+    admin.close();
   });
-}
+});

@@ -82,8 +82,10 @@ Deno.test("types are inferred for expressions and for values that do not fit the
     // A client that uses another protocol could write values like these, which do not fit their columns.
     await client.run(
       "SET walraft_dialect = sqlite",
-      "UPDATE t SET n = 'x1', j = '{', price = price / 7e0, at = 'soon'",
+      "CREATE TABLE other (a INT)",
+      "CREATE TRIGGER g AFTER INSERT ON other BEGIN UPDATE t SET n = 'x1', j = '{', price = price / 7e0, at = 'soon'; END",
       "SET walraft_dialect = mysql",
+      "INSERT INTO other VALUES (1)",
     );
     deepStrictEqual(typesOf(await client.query("SELECT n, j, price, at FROM t")), "text text double text");
   });
@@ -118,13 +120,10 @@ Deno.test("a column's type depends on its declaration, not on its values or the 
       await client.rows("SELECT f, b + 0, CAST(b AS UNSIGNED), CAST(MAX(b) AS SIGNED) FROM t GROUP BY id"),
       [["1.23457", "321", "321", "321"]],
     );
-    await client.run("SET walraft_release = '0.4'");
-    deepStrictEqual(await client.rows("SELECT f, b FROM t"), [["1.23456789", "321"]]);
-    deepStrictEqual(typesOf(await client.query("SELECT id, u, l FROM t")), "longLong +long blob");
   });
 });
 
-Deno.test("a result column is named as the query spells it, except on an upgraded cluster", async () => {
+Deno.test("a result column is named as the query spells it", async () => {
   await withClient(async (client) => {
     const namesOf = (result: Result): unknown =>
       "columns" in result ? result.columns.map(({ name }) => name).join() : result;
@@ -144,11 +143,6 @@ Deno.test("a result column is named as the query spells it, except on an upgrade
         expected,
       ], sql);
     }
-    await client.run("SET walraft_release = '0.4'");
-    deepStrictEqual(namesOf(await client.query("SELECT ID, username FROM p")), "id,userName");
-    deepStrictEqual(await client.value("SELECT @@warning_count"), "2");
-    await client.run("SELECT id, username AS name FROM p");
-    deepStrictEqual(await client.rows("SHOW WARNINGS"), []);
   });
 });
 

@@ -1,6 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { PacketClient } from "./packet_client.ts";
-import { programAnswers } from "./release_answers.ts";
 import { withClient } from "./with_server.ts";
 
 const recorded = (name: string): Promise<string> =>
@@ -16,23 +15,6 @@ async function load(client: PacketClient, name: string): Promise<void> {
   const dump = (await recorded(name)).replace(/^DELIMITER .*\n/gm, "");
   await client.run(...dump.split(/;+\n/).filter((sql) => sql.trim() !== ""));
 }
-
-Deno.test("the SQLite dialect returns what version 0.2 returned", async () => {
-  await withClient(async (client) => {
-    const halve = await client.prepare("SELECT ? / 2");
-    const half = async (): Promise<unknown> => Object(await halve(5n)).rows;
-    deepStrictEqual(await half(), [["2.5000"]]);
-    await client.run("SET walraft_dialect = sqlite");
-    deepStrictEqual(await half(), [["2"]]);
-    const expected = JSON.parse(await recorded("59d569d.json"));
-    for (const [sql, answer] of Object.entries(await programAnswers(client))) {
-      strictEqual(answer, expected[sql], sql);
-    }
-    await client.run("SET walraft_dialect = DEFAULT");
-    deepStrictEqual(await half(), [["2.5000"]]);
-    strictEqual(await errorOf(client, "SET walraft_dialect = 'postgres'"), 1231);
-  });
-});
 
 Deno.test("a mysqldump file from each release loads", async () => {
   await withClient(async (client) => {
@@ -54,12 +36,27 @@ Deno.test("a mysqldump file from each release loads", async () => {
     for (const name of ["d8f59a3.sql", "59d569d.sql"]) {
       await load(client, name);
       deepStrictEqual(await rows(), [
-        ["aB", "1.5", "7", '{"a":"x"}', "00FF", "2026-01-02 03:04:05.000", "2026-01-02 00:00:00.000"],
-        ["Ab", "1.005", "1767322800000", "not json", "", "2026-01-02T03:04:05.000Z", null],
+        ["aB", "1.50", "7", '{"a":"x"}', "00FF", "2026-01-02 03:04:05.000", "2026-01-02 00:00:00.000"],
+        ["Ab", "1.005", "1767322800000", "not json", null, "2026-01-02T03:04:05.000Z", null],
       ], name);
     }
   });
 });
+
+Deno.test("the switch for old dumps keeps the meaning of their definitions, and changes no query", () =>
+  withClient(async (client) => {
+    await client.run(
+      "SET walraft_dialect = sqlite, sql_mode = ''",
+      "CREATE TABLE t (a int CHECK (a / 2 = 2), b varchar(9), c text DEFAULT ((7 / 2) || 'x'), d int AS (a / 2))",
+      "CREATE UNIQUE INDEX i ON t ((a || b)) WHERE a / 2 = 2",
+      "/*!50001 CREATE VIEW v AS SELECT a / 2 AS half, (SELECT a || b) AS joined, log(100) AS l, c, d FROM t */",
+      "CREATE TRIGGER g AFTER INSERT ON t WHEN new.a / 2 = 2 BEGIN UPDATE t SET b = b || a / 2; END",
+    );
+    deepStrictEqual(await client.rows("SELECT 5 / 2, 'a' || 'b'"), [["2.5000", "0"]]);
+    await client.run("SET walraft_dialect = DEFAULT", "INSERT INTO t (a, b) VALUES (5, '1')");
+    deepStrictEqual(await client.rows("SELECT * FROM v"), [["2", "57", "2", "3x", "2"]]);
+    strictEqual(await errorOf(client, "SET walraft_dialect = 'postgres'"), 1231);
+  }));
 
 Deno.test("SET evaluates expressions", async () => {
   await withClient(async (client) => {

@@ -171,8 +171,6 @@ Deno.test("a string parameter remains a string if another parameter needs a wide
       ["EXECUTE q USING @s, @real", "none|2.5"],
       ["PREPARE q FROM 'SELECT id < ?, IFNULL(n, ?) FROM t'"],
       ["EXECUTE q USING @real, @s", "1|none"],
-      ["SET walraft_release = '0.4'"],
-      ["EXECUTE q USING @whole, @s", "1|none"],
     ])
   ));
 

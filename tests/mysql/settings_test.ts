@@ -260,8 +260,7 @@ Deno.test("with a time zone, a write fails if its trigger would use a time in UT
     for (const [body, ...expected] of bodies) {
       await client.run(`CREATE TRIGGER g AFTER DELETE ON t FOR EACH ROW ${body}`);
       await runProgram(client, [["REPLACE INTO t (n) VALUES (1)", ...expected]]);
-      await client.run("SET walraft_release = '0.4'", "REPLACE INTO t (n) VALUES (1)");
-      await client.run("SET walraft_release = DEFAULT", "DROP TRIGGER g");
+      await client.run("DROP TRIGGER g");
     }
     await runProgram(client, [
       ["CREATE TRIGGER s BEFORE INSERT ON t FOR EACH ROW SET NEW.ts = NOW()"],
@@ -299,16 +298,13 @@ Deno.test("a setting that is not implemented fails only the statements that it a
     ] as const;
     for (const [name, value, sql] of cases) {
       await runProgram(client, [[`SET ${name} = ${value}`], ["REPLACE INTO t (id) VALUES (1)"], [sql, 1235]]);
-      await client.run(`SET walraft_release = '0.4', ${name} = ${value}`);
-      deepStrictEqual((await client.rows("SHOW WARNINGS")).map(([, code]) => code), ["1235"], name);
-      await client.run(sql, `SET walraft_release = DEFAULT, ${name} = DEFAULT`);
+      await client.run(`SET ${name} = DEFAULT`, sql);
     }
     await runProgram(client, [
       ["SET foreign_key_checks = 'no'", 1231],
       ["SELECT /*+ SET_VAR(timestamp = 5) */ NOW()", 1235],
-      ["SET walraft_release = '0.4'"],
-      ["SELECT /*+ SET_VAR(div_precision_increment = 1) */ 1 / 3", "0.3333"],
-      ["SELECT @@warning_count", "1"],
+      ["SET walraft_release = '0.5'", 1193],
+      ["SET walraft_release = DEFAULT", 1193],
     ]);
   });
 });

@@ -63,7 +63,7 @@ Deno.test("SQLite's triggers keep SQLite's rules, and older timestamp triggers f
     await rejects(client.run("REPLACE INTO p VALUES (2)"), /total\.at would then fire itself/);
   }));
 
-Deno.test("a cascade that would fire its own table's triggers fails, or warns on an upgraded cluster", () =>
+Deno.test("a cascade that would fire its own table's triggers fails", () =>
   withClient(async (client) => {
     await client.run(
       "CREATE TABLE log (id INT)",
@@ -83,6 +83,4 @@ Deno.test("a cascade that would fire its own table's triggers fails, or warns on
     for (const sql of writes) await rejects(client.run(sql), /delete the referencing rows first/, sql);
     await client.run("DELETE /*+ SET_VAR(foreign_key_checks = OFF) */ FROM t WHERE id = 1");
     deepStrictEqual(await client.rows("SELECT * FROM log"), [["1"]]);
-    await client.run("SET walraft_release = '0.4'", "DELETE FROM t WHERE id = 2");
-    strictEqual(await client.value("SELECT @@warning_count"), "1");
   }));

@@ -1,11 +1,11 @@
 import { runProgram } from "./upgrade_programs.ts";
 import { withClient } from "./with_server.ts";
 
-Deno.test("walraft_statement_timeout limits writes, also on an upgraded cluster", () =>
+Deno.test("walraft_statement_timeout limits writes", () =>
   withClient((client) =>
     runProgram(client, [
       ["CREATE TABLE t (n BIGINT)"],
-      ["SET walraft_release = '0.4', cte_max_recursion_depth = 1000000000, walraft_statement_timeout = 0"],
+      ["SET cte_max_recursion_depth = 1000000000, walraft_statement_timeout = 0"],
       ["SET walraft_statement_timeout = '1h'", 1231],
       ["INSERT INTO t VALUES (1)"],
       ["SET SESSION walraft_statement_timeout = 300"],

@@ -165,20 +165,8 @@ SELECT a FROM t -- a
 INSERT INTO child VALUES (4, 3) ON DUPLICATE KEY UPDATE id = NULL -- 1048
 SET sql_mode = 'TRADITIONAL'
 
--- An upgraded cluster
-SET walraft_release = '0.4'
-INSERT INTO k (value) VALUES ('Ñ')
-ALTER TABLE person ADD UNIQUE (name)
-INSERT INTO p VALUES ('a1')
-SELECT s FROM p ORDER BY s -- a- á. a1 a@
-UPDATE t SET r = LOG(0)
-CREATE TABLE z (d DATE DEFAULT '0000-00-00')
-SELECT 'a1' < 'a_' -- 1
-DELETE FROM z ORDER BY missing
-SELECT @@warning_count -- 1
-
 -- Values are checked only for the rows that match
-SET sql_mode = DEFAULT, walraft_release = '0.5'
+SET sql_mode = DEFAULT
 CREATE TABLE source (id INT PRIMARY KEY, qty BIGINT, up INT)
 CREATE TABLE priced (id INT PRIMARY KEY, up INT, price DECIMAL(5,2), KEY (price))
 INSERT INTO source VALUES (3, 4294967296, 1)

@@ -1,4 +1,4 @@
-/** Programs that were written for one release, and must give the same results after an upgrade. */
+/** Programs that were written for one release, and must give the same results after an upgrade and a conversion. */
 import { deepStrictEqual } from "node:assert/strict";
 import type { PacketClient } from "./packet_client.ts";
 
@@ -50,13 +50,13 @@ export const PROGRAM_0_3: Program = [
   ["SELECT area, n, doc FROM p WHERE id = 2", "too|0|[1]"],
 ];
 
-/** Release 0.4 ignored these settings. */
+/** Release 0.4 ignored `time_zone`. */
 export const PROGRAM_0_4: Program = [
   ...RESET,
   ["UPDATE p SET n = 5 WHERE id = 7 || area = '212'"],
   ["SELECT n FROM p WHERE n IS NULL || (id = 1 AND n > 0)", "5"],
-  ["SET time_zone = '+02:00', sql_mode = 'TRADITIONAL,ONLY_FULL_GROUP_BY', lc_time_names = 'de_DE'"],
-  ["UPDATE p SET seen = '2026-01-02 03:04:05', n = n / 0, at = STR_TO_DATE('x', '%Y')"],
+  ["SET time_zone = '+02:00'"],
+  ["UPDATE p SET seen = '2026-01-02 03:04:05'"],
   ["SET time_zone = '+05:00'"],
-  ["SELECT seen, n, MONTHNAME(seen) FROM p GROUP BY area", "2026-01-02 03:04:05|null|January"],
+  ["SELECT seen FROM p", "2026-01-02 03:04:05"],
 ];

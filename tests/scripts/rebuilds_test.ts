@@ -68,9 +68,9 @@ Deno.test("every entry point keeps the rows that refer to a rebuilt table", asyn
     }
   });
 
-  await test.step("only MySQL's DROP TABLE cascades once its connection has moved on from a copy", async () => {
+  await test.step("DROP TABLE keeps the children after its connection has moved on from a copy", async () => {
     const script = [CREATE, COPY, "INSERT INTO log (v) VALUES (1);", "DROP TABLE p;"];
-    match((await run("mysql", script)).state, /^c\(\)/);
+    match((await run("mysql", script)).state, ALL_CHILDREN);
     match((await run("dqlite", script)).state, ALL_CHILDREN);
   });
 });

@@ -4,7 +4,6 @@ import type { ServerFacts } from "../../net/protocols/mysql/sql/translate.ts";
 /** Empty server state, for tests that only translate SQL. */
 export const NO_FACTS: ServerFacts = {
   database: "main",
-  supports: () => false,
   countsFound: true,
   variable: () => undefined,
   fact: () => undefined,

@@ -35,8 +35,6 @@ export class MysqlSessions implements AsyncDisposable {
 
   static async start(size = 1, tuning: NodeTuning = {}): Promise<MysqlSessions> {
     const sessions = new MysqlSessions(await NodeCluster.start(size, tuning));
-    const { cluster } = sessions;
-    await cluster.until(() => cluster.members.every(({ node }) => node.supports("text_order")));
     await sessions.createDatabase("main");
     return sessions;
   }

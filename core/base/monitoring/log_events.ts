@@ -185,13 +185,11 @@ const STATEMENTS = {
   ],
   short_statements_off: ["warn", "Short statements cannot run on the main thread, so they run in executors."],
   short_session_failed: ["debug", "A database's connection for short statements failed and was discarded."],
-  old_behavior_kept: ["warn", "A request relied on a behavior that remains only for compatibility."],
   libsql_setting_removed: [
     "warn",
     "A stored setting selects error codes that libSQL clients no longer receive.",
   ],
   idempotency_key_ignored: ["warn", "A request sent an idempotency key to a route that does not use one."],
-  idempotency_key_reused: ["warn", "An idempotency key was reused for a different request."],
   procedure_failed: [
     "warn",
     "A procedure threw an unexpected error. The warning is rate-limited and has no values; a `debug` event has the full message.",
@@ -262,14 +260,6 @@ const ACCESS = {
     "`--jwks-database` was given more than once, and only the last value applies.",
   ],
   jwks_copy_granted: ["warn", "The identity provider's users can access a copy of a database."],
-  mysql_account_ambiguous: [
-    "warn",
-    "A login used a MySQL account although one with a more specific host exists.",
-  ],
-  mysql_grants_unreviewed: [
-    "warn",
-    "A MySQL account can drop tables, although its original grant may not have allowed that.",
-  ],
 } satisfies EventTable;
 
 const CONNECTIONS = {

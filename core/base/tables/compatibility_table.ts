@@ -1,58 +1,48 @@
+/** Defines the compatibility tables, which are stored in the settings database. `mysql_meaning.ts` interprets them. */
+
 /**
- * Defines the compatibility tables, which are stored in the settings database. Their settings make a database
- * behave as it did in an earlier release.
+ * The release that decides what a database's data means to MySQL clients. Up to `0.4`, it must be converted first.
+ * - `unknown` is a release before 0.5 that the cluster's data did not identify.
+ * - `0.5` stands for all later releases too.
+ * - `0.5-local` is the mark for TIMESTAMP columns that hold local time. Release 0.13.0 reads it like `0.4`.
  */
+export const STORED_RELEASES = ["unknown", "0.2", "0.3", "0.4", "0.5", "0.5-local"] as const;
+export type StoredRelease = typeof STORED_RELEASES[number];
 
-/** The releases whose behavior a cluster can keep, oldest first. */
-export const RELEASES = ["0.2", "0.3", "0.4", "0.5"] as const;
-export type Release = typeof RELEASES[number];
-/** `unknown` is a release before 0.5 that the cluster's data did not identify. */
-export const KEPT_RELEASES: readonly ["unknown", ...Release[]] = ["unknown", ...RELEASES];
-export type KeptRelease = Release | "unknown";
-
-export function isAtLeast(kept: KeptRelease, release: Release): boolean {
-  return KEPT_RELEASES.indexOf(kept) >= KEPT_RELEASES.indexOf(release);
-}
-
-export const MYSQL_UNMARKED_TABLES = ["checked", "unchecked"] as const;
-export const MYSQL_DIALECTS = ["mysql", "sqlite"] as const;
+export const MYSQL_TIMESTAMPS = ["local", "utc"] as const;
 
 /**
- * A database's compatibility settings. If a setting is null, the default for all databases applies. If that
+ * A database's compatibility settings. If a setting is null or omitted, the default for all databases applies. If that
  * default is not set either, the built-in default applies.
  */
 export interface Compatibility {
-  /** The SQL dialect of MySQL clients. `sqlite` is the dialect of version 0.2. */
-  readonly mysqlDialect: typeof MYSQL_DIALECTS[number] | null;
+  /** `sqlite` is the dialect of release 0.2, which must be converted. */
+  readonly mysqlDialect: "mysql" | "sqlite" | null;
   /** The initial `sql_mode` of MySQL clients. */
   readonly mysqlSqlMode: string | null;
-  /** The release whose behavior applies where releases differ. It is omitted if it is not set. */
-  readonly release?: KeptRelease | null;
-  /** Whether MySQL's strict mode rejects invalid values in unmarked tables. It is omitted if it is not set. */
-  readonly mysqlUnmarkedTables?: typeof MYSQL_UNMARKED_TABLES[number] | null;
+  readonly release?: StoredRelease | null;
+  /** Whether MySQL's strict mode rejects invalid values in unmarked tables. */
+  readonly mysqlUnmarkedTables?: "checked" | "unchecked" | null;
 }
 
-/** Changes to the settings. Omitted settings are unchanged. */
-export type CompatibilityChange = {
+/** Changes to the stored settings. Omitted settings are unchanged. */
+export type StoredChange = {
   readonly [Name in keyof Compatibility]?: Compatibility[Name] | undefined;
 };
+
+/** The changes that a client can make. Omitted settings are unchanged, and null removes a setting. */
+export interface CompatibilityChange {
+  readonly mysqlSqlMode?: string | null | undefined;
+  /** Declares what one database's TIMESTAMP columns hold. It changes no value. */
+  readonly mysqlTimestamps?: typeof MYSQL_TIMESTAMPS[number] | undefined;
+  /** Only a conversion stores this setting. */
+  readonly mysqlUnmarkedTables?: null | undefined;
+}
 
 export interface DatabaseCompatibility extends Compatibility {
   /** The database name, or `*` for the default for all databases. */
   readonly database: string;
 }
-
-const AS_IN_0_3 = {
-  mysqlSqlMode: "PIPES_AS_CONCAT,STRICT_TRANS_TABLES",
-  mysqlUnmarkedTables: "checked",
-} as const;
-
-/** The settings in which each release differs from the built-in defaults. */
-export const RELEASE_SETTINGS: Readonly<Partial<Record<KeptRelease, Partial<Compatibility>>>> = {
-  "unknown": AS_IN_0_3,
-  "0.2": { mysqlDialect: "sqlite" },
-  "0.3": AS_IN_0_3,
-};
 
 /** MySQL 8's modes, without those that change how strings are quoted. */
 const SQL_MODES: ReadonlySet<string> = new Set(
@@ -104,13 +94,24 @@ export function compatibilityOf(rows: readonly Fields[]): DatabaseCompatibility[
   return [...merged.keys()].sort().map((database) => merged.get(database)!);
 }
 
-export function changeOf(fields: Fields): CompatibilityChange {
+function changeOf(fields: Fields): StoredChange {
   return Object.fromEntries(COLUMNS.map(([name, column]) => [name, fields[column]]));
 }
 
-export function fieldsOf(change: CompatibilityChange): Fields {
+function fieldsOf(change: StoredChange): Fields {
   const given = COLUMNS.filter(([name]) => change[name] !== undefined);
   return Object.fromEntries(given.map(([name, column]) => [column, change[name]]));
+}
+
+interface SettingsWrite {
+  readonly sql: string;
+  readonly parameters: (string | null)[];
+}
+
+/** Like `compatibilityWrites`, by database. The number of statements does not grow with the number of databases. */
+export function writesOfChanges(changes: ReadonlyMap<string, StoredChange>): SettingsWrite[] {
+  const groups = Map.groupBy(changes.keys(), (database) => JSON.stringify(changes.get(database)));
+  return [...groups].flatMap(([change, databases]) => compatibilityWrites(databases, JSON.parse(change)));
 }
 
 /**
@@ -118,16 +119,20 @@ export function fieldsOf(change: CompatibilityChange): Fields {
  * @param replaces whether to overwrite settings that already have a value
  */
 export function compatibilityWrites(
-  database: string,
-  change: CompatibilityChange,
+  databases: string | readonly string[],
+  change: StoredChange,
   replaces = true,
-): { readonly sql: string; readonly parameters: (string | null)[] }[] {
+): SettingsWrite[] {
   const fields = fieldsOf(change);
+  const list = JSON.stringify([databases].flat());
+  const listed = "SELECT value FROM json_each(?)";
   return Object.entries(TABLES).flatMap(([table, names]) => {
     const columns: string[] = Object.values(names);
     const updates = columns.filter((column) => column in fields).map((column) => ({
-      sql: `UPDATE ${table} SET ${column} = ${replaces ? "?" : `coalesce(${column}, ?)`} WHERE database = ?`,
-      parameters: [fields[column] as string | null, database],
+      sql: `UPDATE ${table} SET ${column} = ${
+        replaces ? "?" : `coalesce(${column}, ?)`
+      } WHERE database IN (${listed})`,
+      parameters: [fields[column] as string | null, list],
     }));
     // Remove after 0.14: a 0.13.0 node reads no row of a table that lacks this column.
     if (table === "compatibility") columns.push("libsql_unique_code");
@@ -137,7 +142,7 @@ export function compatibilityWrites(
     }\n) STRICT, WITHOUT ROWID`;
     return [
       { sql: create, parameters: [] },
-      { sql: `INSERT INTO ${table} (database) VALUES (?) ON CONFLICT DO NOTHING`, parameters: [database] },
+      { sql: `INSERT OR IGNORE INTO ${table} (database) ${listed}`, parameters: [list] },
       ...updates,
       { sql: `DELETE FROM ${table} WHERE coalesce(${columns.join(", ")}, NULL) IS NULL`, parameters: [] },
     ];

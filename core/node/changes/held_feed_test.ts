@@ -237,21 +237,3 @@ Deno.test("a consumer that restarts with an older position misses no deletion", 
   deepStrictEqual(await restart(), ["reset replaced"]);
   await fixture.cluster.close();
 });
-
-Deno.test("on an upgraded cluster, a consumer can rewind and still misses no deletion", async () => {
-  const fixture = await Fixture.start(1);
-  await fixture.cluster.finish(fixture.client.setCompatibility("*", { release: "0.4" }));
-  await fixture.run("INSERT INTO t VALUES (1), (2)");
-  const restart = (count = Infinity) => fixture.consume(count, { after: 0, limit: 1 });
-  deepStrictEqual(await restart(), ["insert 1", "insert 2"]);
-  await fixture.run("DELETE FROM t WHERE id = 2");
-  deepStrictEqual(await restart(3), ["insert 1", "insert 2", "delete 2"]);
-  await fixture.run("INSERT INTO t VALUES (3)");
-  deepStrictEqual(await restart(), ["insert 1", "insert 2", "delete 2", "insert 3"]);
-  deepStrictEqual(await restart(), ["insert 1", "insert 3"]);
-  await fixture.cluster.finish(fixture.cluster.node(1).dropDatabase("main", 10_000));
-  await fixture.run("CREATE TABLE t (id INTEGER PRIMARY KEY)");
-  await fixture.run("INSERT INTO t VALUES (4)");
-  deepStrictEqual([await restart(1), await restart()], [["reset replaced"], ["insert 4"]]);
-  await fixture.cluster.close();
-});

@@ -19,7 +19,7 @@ import { findLocalPlace } from "./leave_mount.ts";
 import { once } from "./once.ts";
 import { omittedWith, omittedWithAll } from "./omitted_settings.ts";
 import { entriesOf, pathForName } from "./named_files.ts";
-import { restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
+import { restoreClusterRelease, restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
 import { type Keeping, replaceDatabase } from "./kept_copy.ts";
 import { shellQuote } from "./shell_word.ts";
 import { openSource, type Source } from "./source.ts";
@@ -180,6 +180,9 @@ async function restoreDirectory(options: Connected<CopyOptions>, given: ClientCo
     return summary;
   }).finally(async () => {
     // This comes last, because restoring the settings database replaces all releases and tokens.
+    if (restored.some(({ name }) => name === SETTINGS_DATABASE)) {
+      await restoreClusterRelease(origin?.clusterId, context);
+    }
     for (const { name, file } of restored) await restoreRelease(name, () => savedRelease(file), context);
     await fleet?.copyTokens();
   });

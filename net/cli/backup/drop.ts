@@ -1,8 +1,7 @@
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
-import type { Input } from "../terminal/output.ts";
-import { readLines } from "../terminal/read_lines.ts";
+import { isConfirmed } from "../terminal/confirmation.ts";
 
 export const DROP = clientCommand({
   name: "drop",
@@ -30,8 +29,3 @@ A dropped database can be recovered only from an archive (serve --archive) or a 
     return EXIT.ok;
   },
 });
-
-async function isConfirmed(input: Input): Promise<boolean> {
-  for await (const line of readLines(input.bytes())) return /^y(es)?$/i.test(line.trim());
-  return false;
-}

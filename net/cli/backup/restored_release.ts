@@ -1,67 +1,97 @@
 /**
  * Carries a database's release through a backup and a restore. MySQL's TIMESTAMP columns hold UTC since release
- * 0.5, and held the client's local time before. A database file does not record which applies.
+ * 0.5, and held the client's local time before. A file from before a conversion does not record which applies.
  */
 import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
-import { isWalraftError, type QueryOptions } from "../../client/mod.ts";
+import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import {
-  type DatabaseCompatibility,
-  isAtLeast,
-  KEPT_RELEASES,
-  type KeptRelease,
+  compatibilityOf,
+  compatibilityWrites,
+  SELECT_COMPATIBILITY,
+  STORED_RELEASES,
+  type StoredChange,
+  type StoredRelease,
 } from "../../../core/base/tables/compatibility_table.ts";
+import {
+  changeTo,
+  converted,
+  hasLocalTimestamps,
+  isOldRelease,
+  isUnconverted,
+  meaningOf,
+} from "../../../core/base/tables/mysql_meaning.ts";
+import {
+  HAS_LOCAL_VIEW,
+  HAS_MARKED_TABLES,
+  HAS_TIMESTAMPS,
+  SELECT_CONVERTED_MS,
+} from "../../../core/base/tables/timestamp_traces.ts";
+import { readSettingsRows, writeSettings } from "../../client/cluster/settings_rows.ts";
+import { type Client, isWalraftError, type QueryOptions } from "../../client/mod.ts";
 import type { ClientContext } from "../connection/client_command.ts";
+import { settingsOwner } from "../fleet/settings_owner.ts";
 import { ownClusterOf } from "./fleet_backup.ts";
 import { statOf } from "./file_stream.ts";
 
 const FILE_VERSION = 1;
 
 /** The triggers for ON UPDATE CURRENT_TIMESTAMP have had a second condition since release 0.5. */
-const SELECT_TRACES = `SELECT
-  EXISTS (SELECT 1 FROM sqlite_schema s WHERE CASE WHEN s.type = 'table' AND instr(s.sql, '"walraft mysql 1"')
-    THEN EXISTS (SELECT 1 FROM pragma_table_info(s.name) c WHERE c.type LIKE 'timestamp%') END) AS timestamps,
+const SELECT_TRACES =
+  `SELECT ${HAS_TIMESTAMPS} AS timestamps, ${HAS_MARKED_TABLES} AS marked, ${HAS_LOCAL_VIEW} AS view,
   (SELECT min(iif(sql LIKE '%\` IS old.\`%\` AND new.\`%', '0.5', '0.4')) FROM sqlite_schema WHERE type = 'trigger'
     AND name LIKE '%.%' AND sql LIKE '%\` IS old.\`% WHERE rowid = new.rowid; END') AS creator`;
 
 interface Traces {
-  /** Whether a marked table has a TIMESTAMP column. */
   readonly timestamps: number;
+  readonly marked: number;
+  readonly view: number;
   /** The oldest release that created one of the tables, if the schema shows it. */
-  readonly creator: KeptRelease | null;
+  readonly creator: StoredRelease | null;
 }
+
+/** Queries a cluster's settings database. A missing table has no rows. */
+export type SelectSettings = (sql: string, params: (string | number)[]) => Promise<Record<string, unknown>[]>;
 
 async function tracesOf(
   name: string,
   { client, signal }: ClientContext,
   options?: QueryOptions,
-): Promise<Traces | undefined> {
-  return (await client.database(name).query<Traces>(SELECT_TRACES, [], { ...options, signal })).rows[0];
+): Promise<Traces> {
+  return (await client.database(name).query<Traces>(SELECT_TRACES, [], { ...options, signal })).rows[0]!;
 }
 
-/** Returns the release that is set for a database, or else for all databases. */
-export function releaseIn(settings: readonly DatabaseCompatibility[], name: string): KeptRelease | undefined {
-  const of = (wanted: string) => settings.find(({ database }) => database === wanted)?.release ?? undefined;
-  return of(name) ?? of("*");
+/** Returns a database's own settings, and the cluster's defaults. */
+async function settingsOf(name: string, select: SelectSettings): Promise<(StoredChange | undefined)[]> {
+  const tables = SELECT_COMPATIBILITY.map((sql) => select(`${sql} WHERE database IN (?, '*')`, [name]));
+  const rows = compatibilityOf((await Promise.all(tables)).flat());
+  return [name, "*"].map((wanted) => rows.find(({ database }) => database === wanted));
 }
 
-/** Returns the release of a cluster that has marked tables, but no stored release. */
-export function initialRelease(clusterId: string): KeptRelease {
-  return isSince05(clusterId) ? "0.5" : "0.4";
+function selectIn(client: Client, signal: AbortSignal): SelectSettings {
+  return (sql, params) => readSettingsRows(client, sql, params, { signal });
 }
 
-async function currentRelease(
+/**
+ * Returns the one release that stands for a database's settings.
+ * @param timeMs the time of the database's state, which may precede a conversion
+ */
+export async function recordedRelease(
   name: string,
-  context: ClientContext,
-): Promise<{ readonly release: KeptRelease; readonly isSet: boolean }> {
-  const [client, { signal }] = [await ownClusterOf(context), context];
-  const set = releaseIn(await client.compatibility({ signal }), name);
-  return {
-    release: set ?? initialRelease((await client.cluster({ signal })).clusterId),
-    isSet: set !== undefined,
-  };
+  timeMs: number,
+  clusterId: string,
+  select: SelectSettings,
+): Promise<StoredRelease> {
+  const [own, defaults] = await settingsOf(name, select);
+  const { release, mysqlDialect } = meaningOf(own, defaults, clusterId);
+  if (mysqlDialect === "sqlite") return "0.2";
+  // If no release is stored, only marked tables matter, and those did not exist before 0.4.
+  if (release === "0.2" || (release === "unknown" && !own?.release && !defaults?.release)) return "0.4";
+  if (release !== "0.5") return release;
+  const [conversion] = await select(SELECT_CONVERTED_MS, [name, own?.release ? 1 : 0]);
+  return conversion !== undefined && timeMs <= Number(conversion.converted_ms) ? "0.5-local" : release;
 }
 
-/** Writes `FILE.release` next to a backup whose values depend on the release. */
+/** Writes `FILE.release` next to a backup whose meaning depends on the release. */
 export async function saveRelease(
   name: string,
   file: string,
@@ -70,11 +100,19 @@ export async function saveRelease(
 ): Promise<void> {
   const path = `${file}.release`;
   if (await statOf(path) !== undefined) await Deno.remove(path);
+  // Reading the settings needs a leader, which a stale backup must not wait for.
+  if (options.level === "stale" || name === SETTINGS_DATABASE) return;
   try {
-    // Reading the settings needs a leader, which a stale backup must not wait for.
-    if (options.level === "stale" || !(await tracesOf(name, context, options))?.timestamps) return;
-    const { release } = await currentRelease(name, context);
-    await Deno.writeTextFile(path, `${JSON.stringify({ version: FILE_VERSION, release })}\n`, {
+    const [client, { signal }] = [await ownClusterOf(context), context];
+    const { clusterId } = await client.cluster({ signal });
+    const { asOf } = options;
+    const timeMs = asOf === undefined || typeof asOf === "number" ? Infinity : new Date(asOf).getTime();
+    const release = await recordedRelease(name, timeMs, clusterId, selectIn(client, signal));
+    const changesStatements = isOldRelease(release) && release !== "0.4";
+    if (!changesStatements && !(await tracesOf(name, context, options)).timestamps) return;
+    // Earlier releases ignore a file whose release they do not know.
+    const saved = release === "0.5-local" ? { release: "0.4", converted: true } : { release };
+    await Deno.writeTextFile(path, `${JSON.stringify({ version: FILE_VERSION, ...saved })}\n`, {
       mode: 0o600,
     });
   } catch (error) {
@@ -84,46 +122,101 @@ export async function saveRelease(
 }
 
 /** Reads what `saveRelease` wrote. A file in any other format counts as missing. */
-export async function savedRelease(file: string): Promise<KeptRelease | undefined> {
+export async function savedRelease(file: string): Promise<StoredRelease | undefined> {
   const saved = await Deno.readTextFile(`${file}.release`).then(JSON.parse).catch(() => undefined);
-  return saved?.version === FILE_VERSION && KEPT_RELEASES.includes(saved.release) ? saved.release : undefined;
+  if (saved?.version !== FILE_VERSION || !STORED_RELEASES.includes(saved.release)) return undefined;
+  return saved.converted === true ? "0.5-local" : saved.release;
 }
 
 /**
- * Makes a restored database read its TIMESTAMP values as it did before, or warns if that is not possible.
+ * Gives a restored database the meaning that it had before, or warns if that is not possible.
  * @param recorded returns the release that the backup or archive records
  */
 export async function restoreRelease(
   name: string,
-  recorded: () => Promise<KeptRelease | undefined>,
+  recorded: () => Promise<StoredRelease | undefined>,
   context: ClientContext,
 ): Promise<void> {
-  const { client, output, signal } = context;
+  const { output, signal } = context;
   const warn = (reason: string): void =>
     output.stderr(
-      `Warning: ${name} has MySQL TIMESTAMP columns, but ${reason}. If it comes from release 0.4 or a cluster that ` +
-        `keeps that release, clients that set time_zone read shifted times until you run: walraft compat ${name} --release 0.4\n`,
+      `Warning: ${name} has MySQL TIMESTAMP columns, but ${reason}. If they hold local time, as in release 0.4, ` +
+        `clients that set time_zone read shifted times until you run: walraft compat ${name} --mysql-timestamps local\n`,
     );
   let traces: Traces | undefined;
+  if (name === SETTINGS_DATABASE) return;
   try {
     traces = await tracesOf(name, context);
-    if (!traces?.timestamps) return;
-    const current = await currentRelease(name, context);
-    // A table may be older or newer than the release that its cluster kept, so a setting overrides the traces.
-    const isNew = !current.isSet && isAtLeast(current.release, "0.5");
-    const known = await recorded();
-    const release = known ?? (isNew ? traces.creator : current.release);
+    const known = traces.view ? "0.5-local" : await recorded();
+    if (!traces.timestamps && (known === undefined || !isOldRelease(known))) return;
+    const client = await settingsOwner(name, context);
+    const { clusterId } = await client.cluster({ signal });
+    const [own, defaults] = await settingsOf(name, selectIn(client, signal));
+    const current = meaningOf(own, defaults, clusterId);
+    // A table may be older or newer than its database's release, so a setting overrides the traces.
+    const release = known ?? (own?.release || isUnconverted(current) ? current.release : traces.creator);
     if (release === null) return warn("the backup does not show which release wrote them");
-    if (isAtLeast(release, "0.5") === isAtLeast(current.release, "0.5")) return;
-    await client.setCompatibility(name, { release }, { signal });
-    output.stderr(
-      known === undefined
-        ? `Warning: ${name} keeps the behavior of release ${release}, which created its tables. If its cluster had ` +
-          `adopted a later release, clients that set time_zone read shifted times until you run: walraft compat ${name} --release 0.5\n`
-        : `Note: ${name} keeps the behavior of release ${release}, which wrote its TIMESTAMP values; see walraft compat\n`,
+    const wanted = meaningOf(
+      { ...own, release, mysqlDialect: release === "0.2" ? "sqlite" : "mysql" },
+      defaults,
+      clusterId,
     );
+    const isKept = isUnconverted(current)
+      ? known === undefined || hasLocalTimestamps(wanted)
+      : JSON.stringify(converted(wanted, traces.timestamps === 1)) === JSON.stringify(current);
+    if (isKept) return;
+    await store(client, name, changeTo(wanted, own, defaults, clusterId), true, signal);
+    output.stderr(describeRestored(name, release, known === undefined));
   } catch (error) {
     if (!isWalraftError(error)) throw error;
-    if (traces !== undefined) warn(`its release could not be set (${error.message})`);
+    if (traces?.timestamps && !traces.view) warn(`its release could not be set (${error.message})`);
   }
+}
+
+function describeRestored(name: string, release: StoredRelease, isGuess: boolean): string {
+  if (!isOldRelease(release)) {
+    return `Note: the TIMESTAMP columns of ${name} hold ${
+      release === "0.5" ? "UTC" : "local time"
+    }; see walraft compat\n`;
+  }
+  const advice = `MySQL clients cannot use it until you run: walraft compat ${name} --convert`;
+  return isGuess
+    ? `Warning: release ${release} created the tables of ${name}, so ${advice}\nIf its cluster had adopted a later ` +
+      `release, then also run: walraft compat ${name} --mysql-timestamps utc\n`
+    : `Note: ${name} has the settings of release ${release}, so ${advice}\n`;
+}
+
+/**
+ * Call after restoring another cluster's settings. If that cluster predates 0.5 and stored no release, only its ID
+ * showed that its accounts and databases must be converted.
+ */
+export async function restoreClusterRelease(
+  originId: string | undefined,
+  context: ClientContext,
+): Promise<void> {
+  if (originId === undefined || isSince05(originId)) return;
+  const [client, { signal }] = [await ownClusterOf(context), context];
+  const [, defaults] = await settingsOf("*", selectIn(client, signal));
+  if (defaults?.release || !isSince05((await client.cluster({ signal })).clusterId)) return;
+  let release: StoredRelease = "unknown";
+  for (const { name } of await client.databases({ signal })) {
+    if (release === "unknown" && (await tracesOf(name, { ...context, client })).marked) release = "0.4";
+  }
+  await store(client, "*", { release }, false, signal);
+  context.output.stderr(
+    "Note: the restored cluster predates 0.5, so MySQL logins and --cors-origin patterns are off until you run: " +
+      "walraft compat --convert\n",
+  );
+}
+
+/** No route stores an older release, so this uses SQL. */
+async function store(
+  client: Client,
+  name: string,
+  change: StoredChange,
+  replaces: boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  const writes = compatibilityWrites(name, change, replaces);
+  await writeSettings(client, writes.map(({ sql, parameters }) => ({ sql, params: parameters })), { signal });
 }

@@ -2,8 +2,9 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
-import type { KeptRelease } from "../../../core/base/tables/compatibility_table.ts";
-import { releaseIn, restoreRelease, savedRelease } from "./restored_release.ts";
+import { storeSettings } from "../../../tests/support/old_settings.ts";
+import type { StoredRelease } from "../../../core/base/tables/compatibility_table.ts";
+import { restoreClusterRelease, restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
 
 const TABLE = 'CREATE TABLE t (at TIMESTAMP NULL,\nCONSTRAINT "walraft mysql 1" CHECK (1))';
 const trigger = (condition: string): string =>
@@ -11,14 +12,21 @@ const trigger = (condition: string): string =>
     BEGIN UPDATE \`t\` SET \`at\` = CURRENT_TIMESTAMP WHERE rowid = new.rowid; END`;
 
 const CASES: Readonly<
-  Record<string, readonly [schema: readonly string[], recorded: KeptRelease | undefined, printed: RegExp]>
+  Record<string, readonly [schema: readonly string[], recorded: StoredRelease | undefined, printed: RegExp]>
 > = {
-  recorded: [[TABLE], "0.4", /^Note/],
-  traced: [[TABLE, trigger("")], undefined, /^Warning: .* walraft compat traced --release 0.5\n$/],
+  recorded: [[TABLE], "0.4", /^Note: .* recorded --convert\n$/],
+  traced: [[TABLE, trigger("")], undefined, /^Warning: .* traced --convert\n.* --mysql-timestamps utc\n$/],
+  converted: [[TABLE], "0.5-local", /^Note: .* local time/],
+  viewed: [
+    [TABLE, 'CREATE VIEW "walraft mysql local timestamps" AS SELECT 1'],
+    undefined,
+    /^Note: .* local time/,
+  ],
+  pipes: [["CREATE TABLE t (a)"], "0.3", /^Note: .* pipes --convert\n$/],
   adopted: [[TABLE, trigger("")], "0.5", /^$/],
   newer: [[TABLE, trigger(" AND new.`at` IS NOT CURRENT_TIMESTAMP")], undefined, /^$/],
   unmarked: [["CREATE TABLE t (at TIMESTAMP)"], "0.4", /^$/],
-  unknown: [[TABLE], undefined, /^Warning: .* walraft compat unknown --release 0.4\n$/],
+  unknown: [[TABLE], undefined, /^Warning: .* walraft compat unknown --mysql-timestamps local\n$/],
 };
 
 Deno.test("a restore keeps the release that wrote TIMESTAMP values, or warns that it is unknown", async () => {
@@ -32,12 +40,61 @@ Deno.test("a restore keeps the release that wrote TIMESTAMP values, or warns tha
     match(context.output.err, printed, name);
   }
   const settings = await cluster.finish(client.compatibility());
-  deepStrictEqual(Object.keys(CASES).filter((name) => releaseIn(settings, name) === "0.4"), [
-    "recorded",
-    "traced",
-  ]);
+  deepStrictEqual(Object.fromEntries(settings.map(({ database, release }) => [database, release])), {
+    converted: "0.5-local",
+    pipes: "0.3",
+    recorded: "0.4",
+    traced: "0.4",
+    viewed: "0.5-local",
+  });
   await cluster.close();
 });
+
+Deno.test("a backup records the release, and a restore does not undo a conversion", () =>
+  ClientCluster.with(1, TABLE, async ({ cluster, client }) => {
+    const context = { ...capturedContext(), client };
+    const file = await Deno.makeTempFile();
+    const cases = [
+      [{ release: "0.3" }, "0.3"],
+      [{ release: "0.5", mysqlDialect: "sqlite" }, "0.2"],
+      [{ release: "0.5-local", mysqlDialect: null }, "0.5-local"],
+    ] as const;
+    try {
+      for (const [settings, expected] of cases) {
+        await storeSettings(cluster.node(1), "main", settings);
+        await saveRelease("main", file, {}, context);
+        strictEqual(await savedRelease(file), expected);
+      }
+      strictEqual(
+        await Deno.readTextFile(`${file}.release`),
+        '{"version":1,"release":"0.4","converted":true}\n',
+      );
+    } finally {
+      for (const path of [file, `${file}.release`]) await Deno.remove(path);
+    }
+    for (
+      const [recorded, expected] of [["0.4", "0.5-local"], [undefined, "0.5-local"], [
+        "0.5",
+        undefined,
+      ]] as const
+    ) {
+      await restoreRelease("main", () => Promise.resolve(recorded), context);
+      strictEqual((await client.compatibility())[0]?.release, expected);
+    }
+  }));
+
+Deno.test("the settings of a cluster from before 0.5 must be converted, even if they hold no release", () =>
+  ClientCluster.with(1, TABLE, async ({ client }) => {
+    const context = { ...capturedContext(), client };
+    const origins = [["9c47ba4fc1a50005c18f6242a8843179", undefined], [
+      "9c47ba4fbd946ee3c18f6242a8843179",
+      "0.4",
+    ]];
+    for (const [origin, expected] of origins) {
+      await restoreClusterRelease(origin, context);
+      strictEqual((await client.compatibility())[0]?.release, expected);
+    }
+  }));
 
 Deno.test("version 1 of a backup's release file stays readable", async () => {
   const path = await Deno.makeTempFile({ suffix: ".release" });

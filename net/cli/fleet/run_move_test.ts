@@ -4,6 +4,7 @@ import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { before } from "../../../tests/support/fleet_clusters.ts";
 import { runCommandLine } from "../command_line.ts";
 import { type MoveOptions, runMove } from "./run_move.ts";
+import { writeSettings } from "../../client/cluster/settings_rows.ts";
 
 const DRAIN = { fromCluster: "a", to: "b,c" };
 
@@ -40,9 +41,13 @@ Deno.test("a drain checks every target first, catches a new database, and names 
     /t2: would move from a to c, .* reset its consumers: search\n/,
   );
   await rejects(move({ ...DRAIN, fromCluster: "x" }), /Cannot move from x: the fleet has no such member/);
-  await fleet.finish(fixture.client("c").setCompatibility("*", { mysqlDialect: "sqlite" }));
+  await fleet.finish(
+    writeSettings(fixture.client("c"), [{
+      sql: "CREATE TABLE unfinished_restores AS SELECT 's3://a' AS archive",
+    }], {}),
+  );
   match(await move(DRAIN, 1), /t2: cannot move[^]*Nothing was moved/);
-  await fleet.finish(fixture.client("c").setCompatibility("*", { mysqlDialect: null }));
+  await fleet.finish(writeSettings(fixture.client("c"), [{ sql: "DROP TABLE unfinished_restores" }], {}));
   equal(await owners(), "aaa");
 
   let signUp: Promise<unknown> | undefined;

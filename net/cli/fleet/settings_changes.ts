@@ -1,5 +1,4 @@
 /** Computes the writes that give a database the same settings in the target of its move as in the source. */
-import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import { matches } from "../../../core/base/names/name_pattern.ts";
 import { accountDifferences, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import { HOLDS_TABLE } from "../../../core/group/holds/hold_table.ts";
@@ -8,11 +7,12 @@ import { addingTokens } from "../../client/cluster/fleet_tokens.ts";
 import { givenRows } from "../../client/cluster/settings_rows.ts";
 import type { Grant, SqlStatement } from "../../client/mod.ts";
 import {
-  type Compatibility,
   COMPATIBILITY_TABLES,
   compatibilityOf,
   compatibilityWrites,
+  type StoredChange,
 } from "../../../core/base/tables/compatibility_table.ts";
+import { changeTo, meaningOf } from "../../../core/base/tables/mysql_meaning.ts";
 import { type DatabaseSettings, fieldsIn, REPLACED } from "./database_settings.ts";
 import { accountsProblem } from "./differing_accounts.ts";
 
@@ -112,28 +112,18 @@ function quotaChanges(name: string, source: Side, target: Side): SqlStatement[] 
   }];
 }
 
-const COMPATIBILITY_FLAGS: Readonly<Record<keyof Compatibility, string>> = {
-  release: "--release",
-  mysqlDialect: "--mysql-dialect",
-  mysqlSqlMode: "--mysql-sql-mode",
-  mysqlUnmarkedTables: "--mysql-unmarked-tables",
-};
-
-/** The database always gets its own release if the defaults differ, because that decides how timestamps read. */
+/**
+ * The database keeps its own settings, and gets its own value wherever the two clusters' defaults differ. Its release
+ * decides how its timestamps read.
+ */
 function compatibilityChanges(name: string, source: Side, target: Side): SqlStatement[] {
-  const [from, to] = [compatibilityIn(source, name), compatibilityIn(target, name)];
-  const changes = (Object.keys(COMPATIBILITY_FLAGS) as (keyof Compatibility)[]).flatMap((setting) => {
-    const [inherited, offered] = [from.defaults[setting] ?? null, to.defaults[setting] ?? null];
-    const value = from.own[setting] ?? (inherited === offered ? null : inherited);
-    if (value === null && inherited !== offered) {
-      const flag = COMPATIBILITY_FLAGS[setting];
-      throw new MoveRefused(
-        `the default ${flag} ${offered} of cluster ${target.cluster} would change its behavior; ` +
-          `choose a value with walraft compat ${name} ${flag}`,
-      );
-    }
-    return value === (to.own[setting] ?? null) ? [] : [[setting, value]];
-  });
+  const [[own, inherited], [present, offered]] = [
+    compatibilityIn(source, name),
+    compatibilityIn(target, name),
+  ];
+  const pinned = changeTo(meaningOf(own, inherited, source.clusterId), own, offered, target.clusterId);
+  const changes = SETTINGS.map((setting) => [setting, pinned[setting] ?? own?.[setting] ?? null] as const)
+    .filter(([setting, value]) => value !== (present?.[setting] ?? null));
   if (changes.length === 0) return [];
   return compatibilityWrites(name, Object.fromEntries(changes)).map(({ sql, parameters }) => ({
     sql,
@@ -141,13 +131,12 @@ function compatibilityChanges(name: string, source: Side, target: Side): SqlStat
   }));
 }
 
-function compatibilityIn(side: Side, name: string): Record<"own" | "defaults", Partial<Compatibility>> {
+const SETTINGS = ["release", "mysqlDialect", "mysqlSqlMode", "mysqlUnmarkedTables"] as const;
+
+/** Returns a database's own settings, and the cluster's defaults. */
+function compatibilityIn(side: Side, name: string): (StoredChange | undefined)[] {
   const all = compatibilityOf(COMPATIBILITY_TABLES.flatMap((table) => fieldsIn(side, table)));
-  const [own = {}, defaults] = [name, ALL_DATABASES].map((wanted) =>
-    all.find(({ database }) => database === wanted)
-  );
-  const release = defaults?.release ?? (isSince05(side.clusterId) ? "0.5" : "unknown");
-  return { own, defaults: { ...defaults, release } };
+  return [name, ALL_DATABASES].map((wanted) => all.find(({ database }) => database === wanted));
 }
 
 export function isSame(first: unknown, second: unknown): boolean {

@@ -1,4 +1,3 @@
-import { isSince05 } from "../../../core/base/history/cluster_lineage.ts";
 import type { Client, SqlStatement } from "../../client/mod.ts";
 import { importIntoNew, type ImportResult } from "../../tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";
@@ -139,10 +138,8 @@ async function loadThroughFile(
   context: ClientContext,
 ): Promise<string> {
   let statements = 0;
-  const isUpgradedCluster = async (): Promise<boolean> =>
-    !isSince05((await context.client.cluster({ signal: context.signal })).clusterId);
   const { summary } = await uploadLocalFile(options, context, async (path) => {
-    const outcome = await buildNativeFile(source, options.read ?? {}, path, context, isUpgradedCluster);
+    const outcome = await buildNativeFile(source, options.read ?? {}, path, context);
     await source.checkUnchanged();
     statements = outcome.statements;
     if (!await isFailedDump(outcome, path, context)) return;

@@ -70,9 +70,8 @@ export async function buildNativeFile(
   option: EncodingOption,
   path: string,
   context: CommandContext,
-  isUpgradedCluster?: () => Promise<boolean>,
 ): Promise<ScriptOutcome> {
-  const open = (): PrivateDatabase => new PrivateDatabase(path, isUpgradedCluster);
+  const open = (): PrivateDatabase => new PrivateDatabase(path);
   using script = await rereadable(source);
   try {
     return await runScript(script, option, open, context, () => false);

@@ -8,7 +8,6 @@ import { openSource } from "../backup/source.ts";
 async function loaded(
   script: string,
   from: "file" | "pipe" = "file",
-  isUpgraded = false,
 ): Promise<unknown[]> {
   const directory = await Deno.makeTempDir();
   try {
@@ -16,7 +15,7 @@ async function loaded(
     const input = { ...context.input, bytes: () => new Blob([script]).stream() };
     await Deno.writeTextFile(`${directory}/a.sql`, script);
     const source = await openSource(from === "pipe" ? "-" : `${directory}/a.sql`, { ...context, input });
-    await buildNativeFile(source, {}, `${directory}/a.db`, context, () => Promise.resolve(isUpgraded));
+    await buildNativeFile(source, {}, `${directory}/a.db`, context);
     using db = new DatabaseSync(`${directory}/a.db`);
     return db.prepare("SELECT author FROM book").all().map(({ author }) => author);
   } finally {
@@ -72,22 +71,5 @@ Deno.test("a script's local time is UTC, as on a node", async () => {
   } finally {
     if (zone === undefined) Deno.env.delete("TZ");
     else Deno.env.set("TZ", zone);
-  }
-});
-
-Deno.test("for an upgraded cluster, a script follows SQLite's foreign key rules", async () => {
-  for (
-    const [before, inside, expected] of [["ON", "OFF", [[1], []]], ["OFF", "ON", [[1], [1]]], ["", "ON", [
-      [],
-      [
-        1,
-      ],
-    ]]]
-  ) {
-    const script = `${before && `PRAGMA foreign_keys = ${before};`} CREATE TABLE author (id PRIMARY KEY);
-      CREATE TABLE book (author REFERENCES author ON DELETE CASCADE);
-      INSERT INTO author VALUES (1); INSERT INTO book VALUES (1);
-      BEGIN; PRAGMA foreign_keys = ${inside}; DELETE FROM author; COMMIT`;
-    deepEqual([await loaded(script), await loaded(script, "file", true)], expected);
   }
 });

@@ -4,13 +4,18 @@ import type { Client } from "../client.ts";
 import type { BatchResult, CallOptions, SqlParameter, SqlStatement } from "../mod.ts";
 import { isWalraftError } from "../walraft_error.ts";
 
-/** Returns each row as an array. Returns no rows if the database or a table does not exist yet. */
-export async function readSettings<Row>(
+/** Like `readSettingsRows`, but returns each row as an array. */
+export async function readSettings<Row>(...query: Parameters<typeof readSettingsRows>): Promise<Row[]> {
+  return (await readSettingsRows(...query)).map((row) => Object.values(row) as Row);
+}
+
+/** Returns no rows if the database or a table does not exist yet. */
+export async function readSettingsRows(
   client: Client,
   sql: string,
   params: readonly SqlParameter[],
   options: CallOptions,
-): Promise<Row[]> {
+): Promise<Record<string, unknown>[]> {
   try {
     const settings = client.database(SETTINGS_DATABASE);
     const { rows } = await settings.query(sql, params, {
@@ -18,7 +23,7 @@ export async function readSettings<Row>(
       level: "linearizable",
       integers: "number",
     });
-    return rows.map((row) => Object.values(row) as Row);
+    return [...rows];
   } catch (error) {
     const lacksTable = isWalraftError(error, "sql_error") && error.message.includes("no such table");
     if (lacksTable || isWalraftError(error, "database_not_found")) return [];

@@ -96,7 +96,7 @@ Deno.test("quotas and compatibility settings cover the fleet, and come from each
   await fleet.finish(a.setQuota("*", { writesPerSecond: 100 }));
   await fleet.finish(b.setQuota("*", { writesPerSecond: 200 }));
   await fleet.finish(a.setQuota("team-2", { writesPerSecond: 2 }));
-  await fleet.finish(a.setCompatibility("team-4", { mysqlDialect: "sqlite" }));
+  await fleet.finish(a.setCompatibility("team-4", { mysqlSqlMode: "" }));
   // Any cluster accepts a quota for a name that is not used yet, but only the owner's applies.
   await fleet.finish(a.setQuota("team-6", { writesPerSecond: 5 }));
   await fleet.finish(b.setQuota("team-6", { writesPerSecond: 6 }));

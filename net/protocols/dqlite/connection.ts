@@ -20,8 +20,7 @@ import { writeResponse } from "../../common/dqlite/response_codec.ts";
 /** The certificate that a client presented, if any. */
 export type TlsClient = Pick<ByteStream, "clientName" | "clientChain">;
 
-export interface DqliteConnectionDeps
-  extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases" | "compatibility"> {
+export interface DqliteConnectionDeps extends ServedMessagesDeps, Pick<DispatcherDeps, "createDatabases"> {
   readonly memory: ClientMemory;
   /**
    * Returns the client's principal, and the node service restricted to its permissions.
@@ -100,10 +99,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
   }
 
   async #open(version: ProtocolVersion): Promise<Dispatcher> {
-    const { createDatabases, memory, compatibility } = this.#deps;
+    const { createDatabases, memory } = this.#deps;
     const client = await this.#deps.authenticate(this.#client);
     this.admit();
-    return new Dispatcher({ ...client, createDatabases, memory, compatibility }, version);
+    return new Dispatcher({ ...client, createDatabases, memory }, version);
   }
 
   /**

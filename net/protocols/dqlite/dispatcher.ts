@@ -8,7 +8,6 @@ import { FAILURE } from "../../common/dqlite/failure_codes.ts";
 import type { ProtocolVersion } from "../../common/dqlite/handshake.ts";
 import type { Request } from "../../common/dqlite/request.ts";
 import { SqlRequests } from "./sql_requests.ts";
-import type { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 import type { Principal } from "../../common/principal.ts";
 import { TimeoutSetting } from "../../server/sessions/timeout_setting.ts";
 
@@ -21,7 +20,6 @@ export interface DispatcherDeps {
   /** Whether Open creates a database that does not exist, as dqlite does. */
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
-  readonly compatibility: CompatibilitySettings;
 }
 
 /** Routes the requests of one connection to their handlers. */
@@ -31,12 +29,12 @@ export class Dispatcher {
   readonly #cluster: ClusterRequests;
 
   constructor(
-    { node, principal, createDatabases, memory, compatibility }: DispatcherDeps,
+    { node, principal, createDatabases, memory }: DispatcherDeps,
     version: ProtocolVersion,
   ) {
     this.#version = version;
     const timeout = new TimeoutSetting(principal);
-    this.#sql = new SqlRequests(node, principal, createDatabases, memory, { compatibility, timeout });
+    this.#sql = new SqlRequests(node, principal, createDatabases, memory, { timeout });
     this.#cluster = new ClusterRequests(node);
   }
 

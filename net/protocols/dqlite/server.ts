@@ -14,7 +14,6 @@ import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { ADDRESS_NAME } from "./cluster_requests.ts";
 import { DqliteConnection, type DqliteConnectionDeps, type TlsClient } from "./connection.ts";
 import { FrameReader } from "../../common/dqlite/frame_reader.ts";
-import type { CompatibilitySettings } from "../../server/sessions/compatibility.ts";
 
 type ServerLimits = MessageStreamLimits & { readonly connectionCountMax: number };
 
@@ -41,7 +40,6 @@ export class DqliteServer implements DqliteConnectionDeps {
   static readonly addressName = ADDRESS_NAME;
   readonly createDatabases: boolean;
   readonly memory: ClientMemory;
-  readonly compatibility: CompatibilitySettings;
   readonly #access: Access;
   readonly #events: EventSink;
   readonly #limits: ServerLimits;
@@ -50,7 +48,6 @@ export class DqliteServer implements DqliteConnectionDeps {
 
   constructor(options: DqliteServerOptions) {
     this.#access = options.access;
-    this.compatibility = options.access.compatibility;
     this.createDatabases = options.createDatabases ?? true;
     this.#events = options.events;
     this.memory = options.memory ?? new ClientMemory();

@@ -33,7 +33,7 @@ import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { plannedStatementsOf } from "../../server/sessions/statement_plan.ts";
 import { StatementTable } from "../../server/sessions/statement_table.ts";
 
-type Settings = Pick<SessionOptions, "compatibility" | "timeout">;
+type Settings = Pick<SessionOptions, "timeout">;
 
 /** The state of a connection after Open. */
 type SqlNode = Databases & Sql & Pick<Fleet, "hasFleetStore">;

@@ -8,6 +8,7 @@ import type { NodeService } from "../../../core/service/node_service.ts";
 import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
 import { CompatibilitySettings, type RemoteCompatibility } from "../sessions/compatibility.ts";
+import { keepingMeaning } from "../sessions/copied_meaning.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { endUserOf, rejectEndUser } from "./end_users.ts";
 import type { FleetAccess } from "./fleet_access.ts";
@@ -65,6 +66,7 @@ export class Access {
   readonly compatibility: CompatibilitySettings;
   readonly sharedOptions: () => Record<string, string>;
   readonly #node: NodeService;
+  readonly #copying: NodeService;
   readonly #clock: Clock;
   /** The admin tokens, or undefined if authentication is off. */
   readonly #admin: Pick<AdminTokenFile, "digests" | "tokens" | "problem"> | undefined;
@@ -86,8 +88,8 @@ export class Access {
     this.sharedOptions = deps.sharedOptions ?? (() => ({}));
     this.tokens = new Tokens(node, clock, random);
     this.links = links ?? new DownloadLinks(node, clock, random);
-    this.keys = new RequestKeys(node, clock, events);
-    this.compatibility = new CompatibilitySettings(node, clock, events);
+    this.keys = new RequestKeys(node, clock);
+    this.compatibility = new CompatibilitySettings(node, clock);
     this.#node = node;
     this.#clock = clock;
     if (typeof token !== "string") this.#admin = token;
@@ -100,7 +102,8 @@ export class Access {
     }
     this.#signed = signed;
     this.#provider = provider;
-    this.#tenants = new TenantCreation(node, clock, events);
+    this.#copying = keepingMeaning(node);
+    this.#tenants = new TenantCreation(node, clock, events, this.#copying);
     this.#events = events;
     this.#credentials = { node, tokens: this.tokens, clock };
     if (this.#admin === undefined) return;
@@ -200,7 +203,18 @@ export class Access {
 
   /** Returns the node, restricted to the principal's permissions. */
   nodeFor(principal: Principal): NodeService {
-    const whole = (principal.credential && this.#relay?.nodeFor(principal)) ?? this.#node;
+    return this.#restricted(
+      (principal.credential && this.#relay?.nodeFor(principal)) ?? this.#node,
+      principal,
+    );
+  }
+
+  /** Like `nodeFor`, for the calls that copy or replace a database. See `keepingMeaning`. */
+  copyingNodeFor(principal: Principal): NodeService {
+    return this.#restricted(this.#copying, principal);
+  }
+
+  #restricted(whole: NodeService, principal: Principal): NodeService {
     if (principal.id === ADMIN.id) return whole;
     const subject = endUserOf(principal);
     const stored = this.#storedOf(principal);

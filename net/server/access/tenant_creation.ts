@@ -21,14 +21,22 @@ export function templateOf({ grants }: Principal, database: string): TenantTempl
 /** Creates a tenant's database when an end user's call does not find it, and then retries the call. */
 export class TenantCreation {
   readonly #node: NodeService;
+  readonly #templates: Pick<NodeService, "branch">;
   readonly #clock: Clock;
   readonly #events: EventSink | undefined;
   /** The creations in progress, by name. Concurrent calls share one request to the leader. */
   readonly #creating = new Map<string, Promise<void>>();
   #warnAtMs: Milliseconds = -Infinity;
 
-  constructor(node: NodeService, clock: Clock, events?: EventSink) {
+  /** @param templates copies the templates */
+  constructor(
+    node: NodeService,
+    clock: Clock,
+    events?: EventSink,
+    templates: Pick<NodeService, "branch"> = node,
+  ) {
     this.#node = node;
+    this.#templates = templates;
     this.#clock = clock;
     this.#events = events;
   }
@@ -87,7 +95,12 @@ export class TenantCreation {
   async #create(name: string, { from, ...firstUse }: TenantTemplate): Promise<void> {
     try {
       // The call's own timeout does not apply. A short one would abort every attempt.
-      await this.#node.branch(from, { name, isTemplate: true, firstUse, timeoutMs: LIMITS.requestMsDefault });
+      await this.#templates.branch(from, {
+        name,
+        isTemplate: true,
+        firstUse,
+        timeoutMs: LIMITS.requestMsDefault,
+      });
     } catch (error) {
       if (error instanceof NodeError && error.code === "database_moved") await this.#redirect(name, error);
       else if (!(error instanceof NodeError) || error.code !== "database_exists") {

@@ -3,6 +3,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { BranchCluster } from "../../../tests/support/branch_cluster.ts";
 import { deployment } from "../../../tests/support/module_text.ts";
 import { DROPPED, startTeams, TIMEOUT_MS } from "../../../tests/support/team_cluster.ts";
+import { storeSettings } from "../../../tests/support/old_settings.ts";
 
 Deno.test("the first authorized call creates a database exactly once", async () => {
   const { cluster, add, read, watch, tickets } = await startTeams();
@@ -71,6 +72,17 @@ Deno.test("the limits on creation hold across nodes and leaders", async () => {
   await rejects(cluster.finish(add(3, "b")), { code: "bad_request", message: /3 databases named team-\*/ });
   await drop("a");
   await cluster.finish(add(3, "b"));
+  await cluster.close();
+});
+
+Deno.test("a database that is created on first use gets its template's mark for local timestamps", async () => {
+  const { cluster, add } = await startTeams();
+  await cluster.finish(storeSettings(cluster.node(1), "main", { release: "0.5-local" }));
+  await cluster.finish(add(2, "a"));
+  const marked = await cluster.rows(1, "SELECT database FROM compatibility_2", {
+    database: SETTINGS_DATABASE,
+  });
+  deepEqual(marked, [["main"], ["team-a"]]);
   await cluster.close();
 });
 

@@ -63,7 +63,8 @@ export type RouteId =
   | "list_quotas"
   | "set_quota"
   | "list_compatibility"
-  | "set_compatibility";
+  | "set_compatibility"
+  | "convert_compatibility";
 
 type SchemaName<Table> = Extract<keyof Table, string>;
 

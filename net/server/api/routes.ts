@@ -620,8 +620,7 @@ export const ROUTES: readonly Route[] = [
     method: "GET",
     path: "/v1/compatibility",
     needs: "admin",
-    summary:
-      "List the settings for compatibility with earlier releases. `*` is the default for all databases",
+    summary: "List the stored MySQL compatibility settings. `*` is the default for all databases",
     query: "TimeoutQuery",
     status: 200,
     response: "CompatibilityList",
@@ -639,6 +638,19 @@ export const ROUTES: readonly Route[] = [
     status: 200,
     response: "SetCompatibilityAnswer",
     errors: [...BODY, ...CHANGE, "idempotency_mismatch"],
+  },
+  {
+    id: "convert_compatibility",
+    method: "POST",
+    path: "/v1/compatibility/convert",
+    needs: "admin",
+    summary:
+      "Replace an old release or the `sqlite` dialect with current settings, for one database or the cluster (`*`)",
+    takes: "body",
+    request: "ConvertCompatibilityRequest",
+    status: 200,
+    response: "ConvertCompatibilityAnswer",
+    errors: [...BODY, ...CHANGE, "statement_refused"],
   },
   ...FLEET_ROUTES,
 ];

@@ -10,13 +10,7 @@ import { DATABASE_NAME_PATTERN, LIMITS } from "../../../core/base/limits.ts";
 import { ALL_DATABASES } from "../../../core/service/quota_table.ts";
 import type { AsOf, ReadLevel } from "../../../core/service/sql.ts";
 import type { SqlParameters } from "../../../core/sql/values.ts";
-import {
-  isSqlMode,
-  KEPT_RELEASES,
-  MYSQL_DIALECTS,
-  MYSQL_UNMARKED_TABLES,
-  SQL_MODE_RULE,
-} from "../../../core/base/tables/compatibility_table.ts";
+import { isSqlMode, MYSQL_TIMESTAMPS, SQL_MODE_RULE } from "../../../core/base/tables/compatibility_table.ts";
 import { Value } from "./response_schemas.ts";
 import { ParameterRejected, toSqlParameters } from "./parameters.ts";
 
@@ -362,10 +356,15 @@ export const SetQuotaRequestBody = z.strictObject({
 /** An omitted setting is unchanged, and null removes a setting. */
 export const SetCompatibilityRequestBody = z.strictObject({
   database: SetQuotaRequestBody.shape.database,
-  mysql_dialect: z.enum(MYSQL_DIALECTS).nullable().optional(),
   mysql_sql_mode: z.string().refine(isSqlMode, { error: SQL_MODE_RULE }).nullable().optional(),
-  release: z.enum(KEPT_RELEASES).nullable().optional(),
-  mysql_unmarked_tables: z.enum(MYSQL_UNMARKED_TABLES).nullable().optional(),
+  mysql_timestamps: z.enum(MYSQL_TIMESTAMPS).optional(),
+  mysql_unmarked_tables: z.null().optional(),
+  timeout_ms: TimeoutMs,
+});
+
+export const ConvertCompatibilityRequestBody = z.strictObject({
+  database: SetQuotaRequestBody.shape.database,
+  dry_run: z.boolean().optional(),
   timeout_ms: TimeoutMs,
 });
 
@@ -515,4 +514,5 @@ export const REQUEST_SCHEMAS = {
   CreateTokenRequest: CreateTokenRequestBody,
   SetQuotaRequest: SetQuotaRequestBody,
   SetCompatibilityRequest: SetCompatibilityRequestBody,
+  ConvertCompatibilityRequest: ConvertCompatibilityRequestBody,
 } as const;

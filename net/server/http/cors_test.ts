@@ -5,6 +5,7 @@ import { CrossOrigin, reportIgnoredOrigins } from "./cors.ts";
 import type { HttpRequest } from "./http_message.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { appFixture, request } from "../../../tests/support/http_fixture.ts";
+import { storeSettings } from "../../../tests/support/old_settings.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
 
 const IGNORED = ["https://*", "https://*.test", "https://*shop.example"];
@@ -40,14 +41,14 @@ Deno.test("CrossOrigin rejects similar origins, and overly broad patterns are re
   assert.deepEqual(reported, IGNORED);
 });
 
-Deno.test("an upgraded cluster allows subdomains only after it adopts the current behavior", () =>
-  ClientCluster.with(1, "CREATE TABLE t (a)", async ({ cluster, client }) => {
+Deno.test("an upgraded cluster allows subdomains only after its settings are converted", () =>
+  ClientCluster.with(1, "CREATE TABLE t (a)", async ({ cluster }) => {
     const { app } = appFixture({
       access: openAccess(cluster.node(1), cluster.network.clock),
       corsOrigins: corsOrigin,
     });
     for (const release of ["0.4", "0.5"] as const) {
-      await cluster.finish(client.setCompatibility("*", { release }));
+      await cluster.finish(storeSettings(cluster.node(1), "*", { release }));
       const { headers } = await cluster.finish(
         app(request({ target: "/livez", headers: { origin: "https://a.app.example" } })),
       );

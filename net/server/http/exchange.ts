@@ -54,6 +54,8 @@ export interface AppDeps {
   readonly changeWaits: ChangeWaits;
   readonly isIsolated: () => boolean;
   readonly version: string;
+  /** The `--cors-origin` values that are patterns. */
+  readonly corsPatterns: readonly string[];
   readonly space: BodySpace;
   readonly requestBodyBytesMax: number;
   readonly uploadBytesMax: number;
@@ -145,6 +147,11 @@ export class Exchange {
   }
 
   /** @throws NodeError forbidden */
+  /** Like `node`, for the calls that copy or replace a database. */
+  get copyingNode(): NodeService {
+    return this.deps.access.copyingNodeFor(this.principal);
+  }
+
   requireAdmin(action: string): void {
     if (this.principal.role !== "admin") throw forbidden(action, "the admin role");
   }

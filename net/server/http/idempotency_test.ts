@@ -103,23 +103,3 @@ Deno.test("an admin request uses a malformed key, and ignores an empty key with 
   assert.deepEqual(events, ["idempotency_key_ignored"]);
   await cluster.close();
 });
-
-Deno.test("on an upgraded cluster, a different admin request can reuse a key", async () => {
-  const { cluster, ask } = await start(1);
-  Object.defineProperty(cluster.members[0]!.node, "clusterId", { value: "0".repeat(32) });
-  for (
-    const [method, path, body] of [
-      ["POST", "databases", { name: "new" }],
-      ["DELETE", "databases/new"],
-      ["POST", "databases", { name: "new" }],
-      ["POST", "quotas", { database: "new", size_bytes: 1 << 20 }],
-      ["POST", "tokens", { role: "admin" }],
-    ] as const
-  ) {
-    const first = await ask(method, path, body, "same");
-    assert.ok(first.status < 300, path);
-    assert.deepEqual(await ask(method, path, body, "same"), first);
-  }
-  assert.equal((await ask("GET", "databases/new")).status, 200);
-  await cluster.close();
-});

@@ -290,7 +290,7 @@ Deno.test("sessions use the owner's compatibility settings, and a bad request fa
     );
     await fleet.advance(1_000);
     await fleet.finish(compatibility.refresh("shop"));
-    equal(compatibility.get("shop", "mysqlDialect"), mysqlDialect);
+    equal(compatibility.of("shop").mysqlDialect, mysqlDialect);
   }
   const parameters = JSON.parse('{"__proto__": 1}');
   const query = admin.node.query({ ...REQUEST, sql: COUNT, parameters, level: "linearizable" });

@@ -363,15 +363,6 @@ Deno.test("Session passes a statement's signal, format and parameters along ever
   deepStrictEqual(node.writes.slice(1).map(({ statements }) => statements[0]?.parameters), [[7], [7]]);
 });
 
-Deno.test("Session asks the compatibility settings about PRAGMA foreign_keys = OFF in a transaction", async () => {
-  const compatibility = { keepsOldBehavior: (database: string) => database === "main" } as never;
-  const { callsOf } = recordedSession({ compatibility });
-  deepStrictEqual(await callsOf(`BEGIN; PRAGMA foreign_keys = OFF; ${WRITE}`), [
-    "begin deferred",
-    `run ${WRITE}`,
-  ]);
-});
-
 Deno.test("Session lets the writer recognize a table rebuild that spans the statements of one request", async () => {
   const rebuild = ["INSERT INTO u SELECT * FROM t", "DROP TABLE t"];
   for (const isOneRequest of [true, false]) {

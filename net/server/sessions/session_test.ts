@@ -9,7 +9,6 @@ import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { ClientMemory } from "./client_memory.ts";
 import { Session } from "./session.ts";
 import { statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
-import { CompatibilitySettings, keepRelease } from "./compatibility.ts";
 
 /**
  * A session on one node. `run` executes every statement in a string and returns the rows of the last
@@ -17,7 +16,6 @@ import { CompatibilitySettings, keepRelease } from "./compatibility.ts";
  */
 class Client {
   readonly session: Session;
-  readonly events: string[] = [];
   readonly #cluster: NodeCluster;
 
   constructor(cluster: NodeCluster, id: NodeId) {
@@ -25,9 +23,6 @@ class Client {
     this.session = new Session(cluster.node(id), "main", {
       ...new ClientMemory(),
       format: "json",
-      compatibility: new CompatibilitySettings(cluster.node(id), cluster.network.clock, {
-        event: (name) => void this.events.push(name),
-      }),
     });
   }
 
@@ -113,18 +108,6 @@ Deno.test("Session: after PRAGMA foreign_keys = OFF in a transaction, only state
     await one.run("INSERT INTO b VALUES (3); BEGIN; PRAGMA foreign_keys = OFF; DROP TABLE a; COMMIT");
     deepStrictEqual(await one.run("SELECT a FROM b"), [[3]]);
   }));
-
-Deno.test("Session: an upgraded cluster ignores PRAGMA foreign_keys = OFF in a transaction, with one warning", async () => {
-  const cluster = await NodeCluster.start(1);
-  await cluster.finish(keepRelease(cluster.node(1), "0.4"));
-  await cluster.execute("CREATE TABLE a (id INTEGER PRIMARY KEY)");
-  const client = new Client(cluster, 1);
-  await client.run("CREATE TABLE b (a REFERENCES a ON DELETE CASCADE)");
-  const script = `INSERT INTO a VALUES (1); INSERT INTO b VALUES (1);
-    BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM a; COMMIT; SELECT * FROM b;`;
-  deepStrictEqual([await client.run(script.repeat(2)), client.events], [[], ["old_behavior_kept"]]);
-  await cluster.close();
-});
 
 Deno.test("Session: PRAGMA defer_foreign_keys before BEGIN lasts until the next commit", () =>
   withClients(async (one) => {

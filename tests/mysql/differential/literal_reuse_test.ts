@@ -154,7 +154,6 @@ function translatorOf(node: WireNode["node"], variables: Map<string, string>) {
   const tables = new KnownTables(node);
   const facts: ServerFacts = {
     database: "shop",
-    supports: () => true,
     countsFound: false,
     variable: (name) => variables.get(name),
     fact: () => undefined,

@@ -1,50 +1,69 @@
-/** Finds the release whose behavior an archived database had. See `restored_release.ts`. */
+/** Finds the release that an archived database had. See `restored_release.ts`. */
 import { DatabaseSync } from "node:sqlite";
 import { readOwner } from "../../../../core/archive/owners.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
-import {
-  compatibilityOf,
-  type DatabaseCompatibility,
-  type KeptRelease,
-} from "../../../../core/base/tables/compatibility_table.ts";
+import type { StoredRelease } from "../../../../core/base/tables/compatibility_table.ts";
+import { messageOf } from "../../../../core/base/thrown.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
-import { initialRelease, releaseIn, restoreRelease } from "../restored_release.ts";
+import { recordedRelease, restoreRelease, type SelectSettings } from "../restored_release.ts";
 import type { ArchiveSource } from "./archive_source.ts";
 
-/** Returns a function that gives each database's release. A Litestream archive records none. */
-export async function archivedReleases(
-  source: ArchiveSource,
-): Promise<(name: string) => KeptRelease | undefined> {
-  const owner = await readOwner(source.store);
-  const settings = owner && await settingsIn(source);
-  return (name) => settings && (releaseIn(settings, name) ?? initialRelease(owner!.clusterId));
-}
+/** Fetches the archived settings on first use. */
+export class ArchivedReleases implements Disposable {
+  readonly #source: ArchiveSource;
+  readonly #opened = new DisposableStack();
+  #owner: ReturnType<typeof readOwner> | undefined;
+  #select: Promise<SelectSettings | undefined> | undefined;
 
-/** Returns undefined if the settings were lost to corruption. */
-async function settingsIn(source: ArchiveSource): Promise<readonly DatabaseCompatibility[] | undefined> {
-  try {
-    using fetched = await source.fetch(SETTINGS_DATABASE, undefined);
-    using file = new DatabaseSync(fetched.path);
-    const hasTable =
-      file.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'compatibility_2'").get() !== undefined;
-    return hasTable ? compatibilityOf(file.prepare("SELECT * FROM compatibility_2").all()) : [];
-  } catch (error) {
-    if (!(error instanceof NoState)) throw error;
-    return error.reason === "lost" ? undefined : [];
+  constructor(source: ArchiveSource) {
+    this.#source = source;
+  }
+
+  /**
+   * Returns undefined for a Litestream archive, or if the settings were lost to corruption.
+   * @param timeMs the time of the restored state
+   */
+  async of(name: string, timeMs: number): Promise<StoredRelease | undefined> {
+    const owner = await (this.#owner ??= readOwner(this.#source.store));
+    const select = owner && await (this.#select ??= this.#openSettings());
+    return select && await recordedRelease(name, timeMs, owner!.clusterId, select);
+  }
+
+  async #openSettings(): Promise<SelectSettings | undefined> {
+    try {
+      const fetched = this.#opened.use(await this.#source.fetch(SETTINGS_DATABASE, undefined));
+      const file = this.#opened.use(new DatabaseSync(fetched.path));
+      return (sql, params) =>
+        Promise.try(() => file.prepare(sql).all(...params)).catch((error) => {
+          if (!/no such (?:table|column)/.test(messageOf(error))) throw error;
+          return [];
+        });
+    } catch (error) {
+      if (!(error instanceof NoState)) throw error;
+      return error.reason === "lost" ? undefined : () => Promise.resolve([]);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#opened.dispose();
   }
 }
 
-/** Runs `restoreRelease` for the databases that were restored after a log index, including in an interrupted run. */
+/**
+ * Runs `restoreRelease` for the databases that were restored after a log index, including in an interrupted run.
+ * @param asOfMs the time to which they were restored, if it is not the latest
+ */
 export async function restoreReleases(
   source: ArchiveSource,
   sinceIndex: number,
+  asOfMs: number | undefined,
   context: ClientContext,
 ): Promise<void> {
   const archived = new Set(source.directories);
-  let releases: ReturnType<typeof archivedReleases> | undefined;
+  using releases = new ArchivedReleases(source);
   for (const { name, uploadedIndex = 0 } of await context.client.databases({ signal: context.signal })) {
     if (uploadedIndex <= sinceIndex || !archived.has(name)) continue;
-    await restoreRelease(name, async () => (await (releases ??= archivedReleases(source)))(name), context);
+    await restoreRelease(name, () => releases.of(name, asOfMs ?? Infinity), context);
   }
 }

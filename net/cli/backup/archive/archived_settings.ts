@@ -6,6 +6,7 @@
 import { DatabaseSync } from "node:sqlite";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base/tables/revoked_tokens.ts";
+import { CONVERSIONS_TABLE } from "../../../../core/base/tables/timestamp_traces.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { HOLDS_TABLE, IS_CONSUMER } from "../../../../core/group/holds/hold_table.ts";
 import { RECORD_TABLE } from "../../../../core/group/mounts/record_table.ts";
@@ -27,6 +28,7 @@ const ROWS_PER_BATCH = {
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,
+  [CONVERSIONS_TABLE]: 500,
 } as const;
 
 interface CopyOptions {

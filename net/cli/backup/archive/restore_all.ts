@@ -1,6 +1,8 @@
 /** Restores all databases, tokens and quotas from an archive. The cluster then takes over the archive. */
 import { fingerprintOf, readOwner } from "../../../../core/archive/owners.ts";
 import { COMPATIBILITY_TABLES } from "../../../../core/base/tables/compatibility_table.ts";
+import { CONVERSIONS_TABLE } from "../../../../core/base/tables/timestamp_traces.ts";
+import { restoreClusterRelease } from "../restored_release.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { isFromOtherLog } from "../../../../core/base/history/index_range.ts";
 import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
@@ -109,13 +111,13 @@ export async function runRestoreAll(
 
   await fleet?.copyRevocations();
   if (settings !== undefined) {
-    await restoreSettings(settings, replace, context);
+    await restoreSettings(settings, origin, replace, context);
     if (describeLoss(settings) !== undefined) run.older.push(SETTINGS_DATABASE);
   }
   // Only this cluster's settings have the records if the archive is its own.
   await warnAboutOlderFiles(fleet === undefined ? client : client.pinned(), run.timesMs, context);
   await fleet?.copyTokens();
-  if (!isOwn) await restoreReleases(source, sinceIndex, context);
+  if (!isOwn) await restoreReleases(source, sinceIndex, asOf?.wallMs, context);
   output.stdout(`${await takeOver(store.name, fingerprint, context)}\n`);
   await fleet?.setRestoring(false);
   await endRestore(context);
@@ -146,11 +148,14 @@ async function willRestore(
 
 async function restoreSettings(
   settings: FetchedDatabase,
+  origin: string | undefined,
   replace: boolean,
   context: ClientContext,
 ): Promise<void> {
   const quotas = await copySettings(settings.path, "quotas", { replace }, context);
   for (const table of COMPATIBILITY_TABLES) await copySettings(settings.path, table, { replace }, context);
+  await copySettings(settings.path, CONVERSIONS_TABLE, {}, context);
+  await restoreClusterRelease(origin, context);
   await copySettings(settings.path, RECORD_TABLE, { replace }, context);
   await copySettings(settings.path, REVOKED_TABLE, {}, context);
   await copySettings(settings.path, USED_NAMES_TABLE, {}, context);

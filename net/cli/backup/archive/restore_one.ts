@@ -15,7 +15,7 @@ import { openSource } from "../source.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { printWarnings } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
-import { archivedReleases } from "./archived_release.ts";
+import { ArchivedReleases } from "./archived_release.ts";
 import { copySettings, sharedCodeOf } from "./archived_settings.ts";
 import { restoreRelease } from "../restored_release.ts";
 import { withTokenWarning } from "../restored_tokens.ts";
@@ -144,10 +144,16 @@ export async function runRestoreOne(
   let bytes = 0;
   const onBytes = (count: number) => bar.update(bytes += count);
   const prepare = ({ path }: FetchedDatabase) => copyCodeOf(source, sharedCodeOf(path), context);
-  const { summary, loss } = await restoreOne(source, { directory, name, onBytes, prepare }, options, context);
+  const { summary, timeMs, loss } = await restoreOne(
+    source,
+    { directory, name, onBytes, prepare },
+    options,
+    context,
+  );
   bar.end();
   output.stdout(`${name}: ${summary}\n`);
-  await restoreRelease(name, async () => (await archivedReleases(source))(directory), context);
+  using releases = new ArchivedReleases(source);
+  await restoreRelease(name, () => releases.of(directory, timeMs), context);
   await noteRestOfMount([name], context);
   if (loss === undefined) return EXIT.ok;
   throw new Error(`${name} was restored, but ${loss}`);

@@ -46,13 +46,10 @@ export class PrivateDatabase implements Disposable {
   readonly #pythonDump = new PythonDump();
   /** The prepared statements of `insert`, by table and row count. */
   readonly #inserts = new Map<string, StatementSync>();
-  readonly #isUpgradedCluster: (() => Promise<boolean>) | undefined;
   #onRows: ((columns: string[], rows: SqlRowArray[]) => void) | undefined;
   #counters: StatementSync | undefined;
 
-  /** @param isUpgradedCluster whether the target predates 0.5; it is called only if the script depends on that */
-  constructor(path: string, isUpgradedCluster?: () => Promise<boolean>) {
-    this.#isUpgradedCluster = isUpgradedCluster;
+  constructor(path: string) {
     this.#path = path;
     this.#connection = new NativeConnection(path, "read_write");
     this.#db = this.#connection.db;
@@ -63,9 +60,6 @@ export class PrivateDatabase implements Disposable {
 
   /** Like `run`, but also accepts CALL, libSQL's ALTER COLUMN and walraft's stored setting, which only a node's writer implements. */
   async runAny(statement: SqlStatement, keyword: string = keywordOf(statement.sql)): Promise<void> {
-    if (this.#foreignKeys.needsRules(statement.sql, keyword)) {
-      this.#foreignKeys.followsSqlite = await this.#isUpgradedCluster?.() ?? false;
-    }
     if (
       keyword !== "CALL" &&
       (parseColumnChange(statement.sql) ?? concurrentSwitch(statement.sql)) === undefined

@@ -1,5 +1,4 @@
 import type { DatabaseSync } from "node:sqlite";
-import { foreignKeysSwitch } from "../../../../core/sql_text/foreign_keys_switch.ts";
 import type { Control } from "../../../../core/sql_text/control.ts";
 import { CopiedTables, droppedTableOf } from "../../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { schemaStatementOf } from "../../../../core/sql_text/temporary_names.ts";
@@ -11,7 +10,6 @@ import { nameAt } from "./sql_names.ts";
 import { hasKeywords } from "../../../../core/sql_text/keywords.ts";
 
 const INSERT = /^INSERT\s+(?:OR\s+IGNORE\s+)?INTO\s+(?:["`[]?main["`\]]?\s*\.\s*)?/i;
-const ACTION = /\b(?:CASCADE|SET)\b/i;
 const isUpsert = hasKeywords("do", "update");
 /** Finds the triggers and conflict clauses through which an insert can change existing rows. */
 const SIDE_EFFECTS = `SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema)
@@ -37,8 +35,6 @@ const CHECKED_LENGTH_MAX = 256 * 1024;
 export class PrivateForeignKeys {
   readonly #db: DatabaseSync;
   readonly #transactions: PrivateTransactions;
-  /** Keeps the rules of releases before 0.5: no actions by default, and no switch inside a transaction. */
-  followsSqlite: boolean | undefined;
   #hasIgnoredSwitch = false;
   #setting: "on" | "off" | "lenient" = "lenient";
   /** Turning foreign keys on inside a transaction would then run cascades that SQLite does not run. */
@@ -66,13 +62,6 @@ export class PrivateForeignKeys {
     return this.#setting !== "off";
   }
 
-  /** Whether `followsSqlite` must be set before this statement runs. */
-  needsRules(sql: string, keyword: string): boolean {
-    if (this.followsSqlite !== undefined) return false;
-    if (keyword === "PRAGMA") return this.#isLateSwitch(foreignKeysSwitch(sql));
-    return this.#setting === "lenient" && (keyword === "CREATE" || keyword === "ALTER") && ACTION.test(sql);
-  }
-
   /** Whether `set` would reverse the script's own setting inside a transaction, which SQLite does not do. */
   #isLateSwitch(to: "on" | "off" | undefined): boolean {
     return to !== undefined && this.#transactions.isExplicit && this.#setting !== "lenient" &&
@@ -85,7 +74,7 @@ export class PrivateForeignKeys {
       if (to === "off") this.finishRebuilds();
       this.#isOffOutside = to === "off";
     }
-    if ((this.followsSqlite || this.#isOffOutside) && this.#isLateSwitch(to)) {
+    if (this.#isOffOutside && this.#isLateSwitch(to)) {
       this.#hasIgnoredSwitch = true;
       return;
     }
@@ -145,7 +134,6 @@ export class PrivateForeignKeys {
   }
 
   #shouldEnforce(sql: string): boolean {
-    if (this.followsSqlite) return false;
     const table = nameAt(sql, INSERT.exec(sql)?.[0].length);
     if (table === undefined || isUpsert(sql)) return true;
     if (!this.#sideEffects.has(table)) {

@@ -46,7 +46,7 @@ export const FULL_TEXT_FUNCTIONS: Functions = {
     ([text, flags, ...columns], stop) =>
       JSON.stringify([ANY_ROW, ...searchOf(text, flags).termsIn(columns.map(textOf), checkOf(stop))]),
   ),
-  /** Used until every node runs release 0.5. */
+  /** Remove after 0.14: a 0.13.0 node uses this while it does not know another node's version. */
   match_against: strict(
     3,
     "executor",

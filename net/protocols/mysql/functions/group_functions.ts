@@ -22,7 +22,7 @@ const numbersIn = (value: SqlValue): readonly number[] =>
 
 const BITS_MAX = 2n ** 64n - 1n;
 
-/** Aggregate functions that SQLite lacks, in constant memory. They were added in release 0.5. */
+/** Aggregate functions that SQLite lacks, in constant memory. */
 export const AGGREGATES: Readonly<Record<string, AddedAggregate>> = {
   aggregate_and: folding(BITS_MAX, (bits, value) => bits & bitsOf(value), unsigned),
   aggregate_or: folding<bigint>(0n, (bits, value) => bits | bitsOf(value), unsigned),

@@ -219,7 +219,7 @@ export const JSON_FUNCTIONS: Functions = {
     const text = textOf(value);
     return /^".*"$/s.test(text) ? parseJson(text) as string : text;
   }),
-  /** Translated statements call this function only while the cluster is being upgraded. */
+  /** Remove after 0.14: a 0.13.0 node calls this while it does not know another node's version. */
   json_value: atPath((value) =>
     isNumber(value)
       ? numberOfDigits(printJson(value))

@@ -24,7 +24,7 @@ import type { TextOrder } from "../values/types.ts";
 export const PREFIX = "walraft_mysql_";
 /** The name of the collation that ignores case in all of Unicode. */
 export const COLLATION = `${PREFIX}nocase`;
-/** Like `COLLATION`, but with MySQL's order of punctuation. It was added in release 0.5. */
+/** Like `COLLATION`, but with MySQL's order of punctuation. */
 export const UNICODE_COLLATION = `${PREFIX}unicode`;
 /** The name of the collation for each declared order. */
 export const ORDER_COLLATIONS: Readonly<Record<TextOrder, string>> = {

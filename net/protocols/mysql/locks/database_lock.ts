@@ -34,20 +34,15 @@ const SQLITE_ABORT_ROLLBACK = 516;
 export class DatabaseLock implements SessionNode {
   readonly #node: Sql;
   readonly #database: string;
-  readonly #options: TransactionOptions;
-  #held: Transaction;
+  readonly isExclusive: boolean;
+  readonly #held: Transaction;
   /** Whether a statement ran since the last commit. */
   #isUsed = true;
-  /**
-   * Whether the leader's version is too old to keep the lock across commits. If so, each commit releases the
-   * lock.
-   */
-  #isLeaderOlder = false;
 
   constructor(node: Sql, database: string, options: TransactionOptions, held: Transaction) {
     this.#node = node;
     this.#database = database;
-    this.#options = { ...options, signal: undefined };
+    this.isExclusive = options.access === "write";
     this.#held = held;
   }
 
@@ -61,17 +56,11 @@ export class DatabaseLock implements SessionNode {
       await lock.release();
       throw error;
     }
-    lock.#isLeaderOlder = !held.isOpen;
     return lock;
-  }
-
-  get isExclusive(): boolean {
-    return this.#options.access === "write";
   }
 
   /** Releases the lock and discards any uncommitted changes. */
   async release(): Promise<void> {
-    this.#isLeaderOlder = false;
     await this.#held.rollback();
   }
 
@@ -105,7 +94,7 @@ export class DatabaseLock implements SessionNode {
     // The client's settings take effect only when a SQLite transaction starts, so commit the transaction that
     // earlier queries opened.
     if (this.#isUsed) await this.#commit();
-    const isHeld = (): boolean => this.#isHeld;
+    const isHeld = (): boolean => this.#held.isOpen;
     let [isOver, hasSavepoint] = [false, false];
     return {
       ...NESTED_PROPERTIES,
@@ -140,19 +129,12 @@ export class DatabaseLock implements SessionNode {
     return this.#node.cancel(database, id);
   }
 
-  get #isHeld(): boolean {
-    return this.#held.isOpen || (this.#isLeaderOlder && !this.#isUsed);
-  }
-
   async #run(
     statement: Statement,
     options: TransactionRunOptions,
     client?: ClientState,
   ): Promise<EncodedFields> {
     this.#requireHeld();
-    if (!this.#held.isOpen) {
-      this.#held = await this.#node.beginTransaction(this.#database, { ...this.#options, client });
-    }
     this.#isUsed = true;
     return await this.#held.run(statement, { ...options, client });
   }
@@ -166,7 +148,7 @@ export class DatabaseLock implements SessionNode {
   }
 
   #requireHeld(): void {
-    if (this.#isHeld) return;
+    if (this.#held.isOpen) return;
     throw new NodeError(
       "sql_error",
       `The table locks on ${this.#database} were lost after a timeout, a canceled statement or a leader change, ` +

@@ -85,18 +85,6 @@ Deno.test("changes that cannot be undone are discarded together with the lock", 
   await b.expect(PROBE, "1");
 });
 
-Deno.test("if the leader releases the lock at each commit, the next statement takes it again", async () => {
-  await using sessions = await MysqlSessions.start();
-  const a = sessions.connect();
-  const b = sessions.connect();
-  sessions.faults.beginTransaction = (database, options) =>
-    sessions.cluster.node(1).beginTransaction(database, { ...options, keepsLock: false });
-  await a.run("LOCK TABLES t WRITE", "UPDATE t SET n = 11", "UPDATE t SET n = 12", N);
-  await b.expect(PROBE, 3572);
-  await a.run("SET autocommit = 0", "DO (SELECT 1)", "COMMIT", "UNLOCK TABLES");
-  await b.expect(N, "12");
-});
-
 Deno.test("a transaction under LOCK TABLES ends with its commit, or when the lock is lost", async () => {
   await using sessions = await MysqlSessions.start();
   const node = sessions.cluster.node(1);

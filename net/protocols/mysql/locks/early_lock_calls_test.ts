@@ -160,24 +160,6 @@ Deno.test("an early lock outlasts a second translation, but not a failure", asyn
   await holder.expect("SELECT IS_FREE_LOCK('b')", "1");
 });
 
-Deno.test("during an upgrade, a transaction that may be concurrent makes its calls first, as release 0.8 does", async () => {
-  await using sessions = await MysqlSessions.start();
-  sessions.faults.supports = (feature) => feature !== "exact_lock_names";
-  const client = sessions.connect();
-  await client.run("PRAGMA concurrent_transactions = ON");
-  const cases = [
-    ["BEGIN; SELECT $ FROM t", "1"],
-    ["BEGIN; UPDATE t SET n = 1; SELECT $", "1"],
-    ["BEGIN; SELECT $", "0"],
-    ["UPDATE t SET n = $", "0"],
-    ["BEGIN; SELECT GET_LOCK(LOWER('A'), 0) FROM t", "1"],
-  ] as const;
-  for (const [sql, heldCount] of cases) {
-    await client.run(sql.replace("$", "IF(0, GET_LOCK('a', 0), 2)"), "COMMIT");
-    deepStrictEqual([sql, await client.query("SELECT RELEASE_ALL_LOCKS()")], [sql, heldCount]);
-  }
-});
-
 Deno.test("a skipped GET_LOCK never waits if its statement takes no snapshot or write lock that lasts", async () => {
   await using sessions = await MysqlSessions.start();
   const client = sessions.connect();

@@ -1,4 +1,4 @@
-/** In MySQL, the read lock of FLUSH commits, and rejects some statements. Release 0.8 did neither, so these warn. */
+/** In MySQL, the read lock of FLUSH commits, and rejects some statements. Here it does neither, so these warn. */
 import { MysqlFailure } from "../failure.ts";
 import type { Warning } from "../values/assignment.ts";
 

@@ -17,7 +17,7 @@ export interface ReadLock {
   readonly databases: readonly LockedDatabase[];
 }
 
-/** Without `tables`, the lock covers the whole database. Release 0.9 neither writes nor reads them. */
+/** Without `tables`, the lock covers the whole database. */
 export type LockedDatabase = readonly [name: string, index: LogIndex, tables?: readonly string[]];
 
 /** The state of the cluster when a snapshot begins. */

@@ -1,10 +1,10 @@
+import type { NamedLocks } from "./named_locks.ts";
 import { isUtf8 } from "node:buffer";
 import type { MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { earlyLockCalls, isRelease, isTake, type RunTakes } from "./early_lock_calls.ts";
-import { HeldLocks, type HeldLocksDeps } from "./held_locks.ts";
 import { NAME_LENGTH_MAX, NOT_CALLED, type ReachedCall, reachedCall } from "../sql/lock_calls.ts";
 import { isLockCall, type LockCall, plainValue } from "../sql/parameter_sources.ts";
 import type { SqliteStatement } from "../sql/sql_writer.ts";
@@ -20,8 +20,6 @@ export interface LockContext {
   readonly probe: (() => Promise<ReachedCall | undefined>) | undefined;
   readonly takes: RunTakes;
   readonly wait: WriterWait;
-  /** False if the leader may run release 0.8, where a deferred call makes a concurrent transaction take the write lock. */
-  readonly mayDefer: boolean;
   readonly warnings: Warning[];
 }
 
@@ -39,7 +37,8 @@ interface EarlyCall extends PendingCall {
 
 /** Calls the lock functions in one connection's statements. See `lock_calls.ts`. */
 export class SessionLocks {
-  readonly #locks: HeldLocks;
+  readonly #locks: NamedLocks;
+  readonly #connectionId: number;
   readonly #beforeTake: (database: string) => Promise<void>;
   /** The results in the current statement, by `LockCall.start`. */
   readonly #results = new Map<number, number | null>();
@@ -48,9 +47,12 @@ export class SessionLocks {
   #keepsEarly = false;
 
   /** @param beforeTake is called with the current database before each GET_LOCK */
-  constructor(deps: HeldLocksDeps, beforeTake: (database: string) => Promise<void>) {
+  constructor(
+    deps: { readonly locks: NamedLocks; readonly connectionId: number },
+    beforeTake: (database: string) => Promise<void>,
+  ) {
     this.#beforeTake = beforeTake;
-    this.#locks = new HeldLocks(deps);
+    [this.#locks, this.#connectionId] = [deps.locks, deps.connectionId];
   }
 
   /** Results last until the next statement, so that a second translation does not repeat a call. */
@@ -78,8 +80,7 @@ export class SessionLocks {
     work: () => MaybePromise<T>,
   ): Promise<T> {
     for (const call of calls) {
-      const isDeferred = call.isDeferred && (context.mayDefer || call.values === undefined);
-      if (isDeferred || this.#isMade(call)) continue;
+      if (call.isDeferred || this.#isMade(call)) continue;
       this.#results.set(call.start, await this.#call(call, context));
     }
     await this.#callEarly(calls, context);
@@ -238,8 +239,8 @@ export class SessionLocks {
     { database, signal, values }: LockContext,
     computed: readonly SqlParameter[] = [],
   ): Promise<number | null> {
-    const { lock, isNumeric } = call;
-    if (lock === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll();
+    const { lock } = call;
+    if (lock === "RELEASE_ALL_LOCKS") return await this.#locks.releaseAll(this.#connectionId);
     const given = plainArguments(call, values) ?? computed;
     const [name = "", seconds] = given.map(argumentText);
     if (name === "" || name.length > NAME_LENGTH_MAX) {
@@ -249,15 +250,14 @@ export class SessionLocks {
         `Incorrect user-level lock name '${name.slice(0, NAME_LENGTH_MAX)}'.`,
       );
     }
-    const former = String(given[0] instanceof Uint8Array ? given[0] : isNumeric ? Number(name) : name);
     // Lock names are scoped to a database.
-    const own = { exact: `${database}/${name.toLowerCase()}`, former: `${database}/${former.toLowerCase()}` };
+    const own = `${database}/${name.toLowerCase()}`;
     switch (lock) {
       case "GET_LOCK":
         await this.#beforeTake(database);
-        return await this.#locks.take(own, Number(seconds) || 0, signal);
+        return await this.#locks.take(own, this.#connectionId, Number(seconds) || 0, signal);
       case "RELEASE_LOCK":
-        return await this.#locks.release(own);
+        return await this.#locks.release(own, this.#connectionId);
       case "IS_USED_LOCK":
         return await this.#locks.ownerOf(own);
     }
@@ -265,7 +265,7 @@ export class SessionLocks {
   }
 
   close(): void {
-    void this.#locks.releaseAll();
+    void this.#locks.releaseAll(this.#connectionId);
   }
 }
 

@@ -134,34 +134,3 @@ Deno.test("a transaction's first write waits for a named lock before it takes th
     await holder.expect("SELECT RELEASE_ALL_LOCKS()", "1");
   }
 });
-
-Deno.test("during an upgrade, a lock also takes the name that release 0.8 gives it", async () => {
-  await using sessions = await MysqlSessions.start();
-  let isUpgraded = false;
-  sessions.faults.supports = (feature) => isUpgraded || feature !== "exact_lock_names";
-  const older = sessions.connect();
-  const client = sessions.connect();
-  await client.run("SET @bytes = x'6162'");
-  for (const [name, former] of [["?", "'97,98'"], ["9007199254740993", "'9007199254740992'"]]) {
-    const call = (sql: string): string =>
-      `PREPARE s FROM 'SELECT ${sql.replace("$", name!)}'; EXECUTE s${name === "?" ? " USING @bytes" : ""}`;
-    isUpgraded = false;
-    await older.run(`DO GET_LOCK(${former}, 0)`);
-    await client.expect(call("GET_LOCK($, 0)"), "0");
-    await client.expect(call("IF(1, GET_LOCK($, 0), 2)"), "0");
-    await client.expect(call("IS_FREE_LOCK($)"), "0");
-    await older.run("DO RELEASE_ALL_LOCKS()");
-    await client.expect(call("GET_LOCK($, 0)"), "1");
-    await client.expect("SELECT RELEASE_ALL_LOCKS()", "1");
-    await client.expect(call("GET_LOCK($, 0)"), "1");
-    await older.expect(`SELECT GET_LOCK(${former}, 0)`, "0");
-
-    isUpgraded = true;
-    await client.run(call("GET_LOCK($, 0)"), call("RELEASE_LOCK($)"));
-    await older.expect("SELECT IS_FREE_LOCK('ab') AND IS_FREE_LOCK('9007199254740993')", "0");
-    await client.expect(call("RELEASE_LOCK($)"), "1");
-    await older.expect(`SELECT GET_LOCK(${former}, 0)`, "1");
-    await client.expect(call("GET_LOCK($, 0)"), "1");
-    await client.expect("SELECT RELEASE_ALL_LOCKS()", "1");
-  }
-});

@@ -1,5 +1,5 @@
 import { strictEqual } from "node:assert/strict";
-import { fits, isKept, withoutZeros } from "./exact_numbers.ts";
+import { fits, isKept } from "./exact_numbers.ts";
 
 Deno.test("isKept() detects numbers that SQLite would round", () => {
   const kept = [
@@ -47,11 +47,4 @@ Deno.test("fits() reports whether a column stores a number as MySQL would", () =
     ["99999999999999999999e-20", "int", true],
   ];
   for (const [text, type, expected] of cases) strictEqual(fits(text, type), expected, `${text} in ${type}`);
-});
-
-Deno.test("withoutZeros() preserves long integers that are written as decimals", () => {
-  strictEqual(withoutZeros("12345678901234567.00"), "12345678901234567");
-  for (const text of ["1.00", "12345678901234567.10", "99999999999999999999.00"]) {
-    strictEqual(withoutZeros(text), text);
-  }
 });

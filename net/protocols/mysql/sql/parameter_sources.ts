@@ -32,8 +32,6 @@ export interface LockCall {
   readonly start: number;
   readonly isDeferred: boolean;
   readonly isInBranch: boolean;
-  /** Whether the lock's name is a numeric literal. */
-  readonly isNumeric: boolean;
   /** The literals or client parameters. Undefined if an argument is computed, in which case SQLite reports them. */
   readonly values: readonly (string | { readonly value: number })[] | undefined;
 }

@@ -26,14 +26,11 @@ const literal = fc.constantFrom(
 const column = fc.constantFrom("t.a", "`t`.`b`", "c", "main.t.b", "t . a");
 const operator = fc.constantFrom("+", "-", "*", " AND ", " OR ");
 /** These operators have different precedence in MySQL and SQLite, so each use is parenthesized. */
-const comparisonOrBitwise = fc.constantFrom(
+const comparison = fc.constantFrom(
   "=",
   "<>",
   "!=",
   "==",
-  "<<",
-  "&",
-  "|",
   " IS ",
   " IS NOT ",
   " GLOB ",
@@ -52,8 +49,8 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => {
       column,
       of(e, space, operator, space, e),
       of(e, operator, e),
-      of("(", e, space, comparisonOrBitwise, space, e, ")"),
-      of("(", e, comparisonOrBitwise, e, ")"),
+      of("(", e, space, comparison, space, "(", e, "))"),
+      of("(", e, comparison, "(", e, "))"),
       of("(", e, ")"),
       of("((", e, fc.constantFrom(") < (", ") >= ("), e, "))"),
       of("- ", e),
@@ -135,6 +132,8 @@ function translated(sql: string): string | undefined {
 Deno.test("SQL that means the same in MySQL and SQLite returns SQLite's result", () => {
   using database = new DatabaseSync(":memory:");
   database.exec(SCHEMA);
+  // This function only rejects an overflow.
+  database.function("walraft_mysql_integer", { useBigIntArguments: true }, (value, _isUnsigned) => value);
   let responded = 0;
   fc.assert(
     fc.property(statement, (sql) => {

@@ -94,6 +94,7 @@ Deno.test("any string survives every escaping style and statement rewrite", () =
     "?",
   );
   using database = new DatabaseSync(":memory:");
+  database.function("walraft_mysql_fold_case", (text) => String(text).toLowerCase());
   database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, `it's`)");
   fc.assert(fc.property(fc.array(chunk), (chunks) => {
     const text = chunks.join("");
@@ -188,8 +189,9 @@ Deno.test("LIKE uses backslash as its escape character", () => {
   const where = (condition: string) =>
     toSqlite(`SELECT 1 WHERE ${condition}`).slice("SELECT 1 WHERE ".length);
   strictEqual(where(String.raw`a LIKE 'x\_%'`), String.raw`a LIKE 'x\_%' ESCAPE '\'`);
-  strictEqual(where("a LIKE ? ESCAPE '|' OR a LIKE ?"), "a LIKE ?1 ESCAPE '\\' OR a LIKE ?2 ESCAPE '\\'");
-  strictEqual(where("a LIKE CONCAT('%', ?) OR a LIKE 'x%'"), "a LIKE ?1 ESCAPE '\\' OR a LIKE 'x%'");
+  const unfolded = (condition: string) => where(condition).replace(/walraft_mysql_fold_case\((.*?)\)/g, "$1");
+  strictEqual(unfolded("a LIKE ? ESCAPE '|' OR a LIKE ?"), "a LIKE ?1 ESCAPE '\\' OR a LIKE ?2 ESCAPE '\\'");
+  strictEqual(unfolded("a LIKE CONCAT('%', ?) OR a LIKE 'x%'"), "a LIKE ?1 ESCAPE '\\' OR a LIKE 'x%'");
 });
 
 Deno.test("connection values become parameters and keep the client's column names", () => {
@@ -203,7 +205,7 @@ Deno.test("connection values become parameters and keep the client's column name
     2,
   ]);
   // Placeholders are numbered in the order of the SQLite statement, even if a function reorders its arguments.
-  deepStrictEqual(sourcesOf("SELECT LOCATE(?, ?) AS a")[1], [{ value: 1 }, { value: 0 }]);
+  deepStrictEqual(sourcesOf("SELECT INSTR(?, ?) AS a")[1], [{ value: 1 }, { value: 0 }]);
   strictEqual(
     toSqlite("SELECT DATABASE(), NOW()"),
     "SELECT 'shop' AS `DATABASE()`, CURRENT_TIMESTAMP AS `NOW()`",
@@ -261,7 +263,7 @@ Deno.test("a statement runs in the database that qualifies its tables", () => {
   );
   strictEqual(
     toSqlite("CREATE TABLE `other`.`t` (a INT REFERENCES `other`.`u` (a) ON UPDATE CASCADE, b INT)"),
-    "other: CREATE TABLE main.`t` (a INT REFERENCES `u` (a) ON UPDATE CASCADE,\nb INT)",
+    'other: CREATE TABLE main.`t` (a INT REFERENCES `u` (a) ON UPDATE CASCADE,\nb INT,\nCONSTRAINT "walraft mysql 1" CHECK (1))',
   );
   // Names defined by WITH do not belong to a database.
   strictEqual(
@@ -281,7 +283,7 @@ Deno.test("a statement runs in the database that qualifies its tables", () => {
   }
 });
 
-Deno.test("common MySQL functions are translated", () => {
+Deno.test("common MySQL functions in a view need only stock SQLite", () => {
   const cases = {
     "CONCAT('a', IF(1, UCASE('b'), 'c'))": "aB",
     "LEFT('abc', 2)": "ab",
@@ -292,7 +294,7 @@ Deno.test("common MySQL functions are translated", () => {
     "LEFT(CAST('2020-01-02 03:04:05' AS DATE), 20)": "2020-01-02",
     "CAST(1.9 AS SIGNED) + CAST('1.9' AS SIGNED)": 3,
     "CAST(12345 AS CHAR(2))": "12",
-    "CAST('1.239' AS DECIMAL(4, 1))": "1.2",
+    "CAST('1.239' AS DECIMAL(4, 1))": 1.2,
     "CONCAT(CONVERT(9007199254740993, DECIMAL(20, 0)))": "9007199254740993",
     "CAST('2020-01-02' AS DATETIME)": "2020-01-02 00:00:00",
     "UNIX_TIMESTAMP('1970-01-01 00:10:01') DIV 300 * 300": 600,
@@ -310,7 +312,8 @@ Deno.test("common MySQL functions are translated", () => {
   };
   using database = new DatabaseSync(":memory:");
   for (const [call, value] of Object.entries(cases)) {
-    deepStrictEqual({ ...database.prepare(toSqlite(`SELECT ${call} AS v`)).get() }, { v: value }, call);
+    database.exec(`DROP VIEW IF EXISTS w; ${toSqlite(`CREATE VIEW w AS SELECT ${call} AS v`)}`);
+    deepStrictEqual({ ...database.prepare("SELECT v FROM w").get() }, { v: value }, call);
   }
 });
 
@@ -330,7 +333,13 @@ Deno.test("result columns are named as the client wrote them", () => {
 Deno.test("translation time and output size are bounded for any input", () => {
   const nested = (call: string, depth: number): string =>
     `SELECT ${`${call}(a,`.repeat(depth)}1${")".repeat(depth)}`;
-  for (const text of [nested("RIGHT", 40), nested("CONCAT", 100_000), `SELECT a${"+a".repeat(300_000)}`]) {
+  for (
+    const text of [
+      `CREATE VIEW v AS ${nested("RIGHT", 40)}`,
+      nested("CONCAT", 100_000),
+      `SELECT a${"+a".repeat(300_000)}`,
+    ]
+  ) {
     throws(() => toSqlite(text), /too long/);
   }
   throws(() => toSqlite(`SELECT ${"a".repeat(1_000)}`), { number: 1059 });

@@ -1,7 +1,7 @@
 /** Alters existing tables, planning the SQLite statements from each table's stored definition. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
-import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_statements.ts";
+import { REDEFINE_TABLE } from "../../../../core/sql_text/schema_statements.ts";
 import { unquote } from "../../../../core/sql_text/sql_tokens.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { MysqlFailure } from "../failure.ts";
@@ -34,11 +34,6 @@ const STATE = `SELECT s.type, s.name, s.sql, i."unique",
   FROM sqlite_schema s LEFT JOIN pragma_index_list(?1) i ON i.name = s.name
   WHERE s.tbl_name = ?1 COLLATE NOCASE ORDER BY s.rowid`;
 const NULL_FOUND = 1048;
-/** The errors that an older leader returns for statements that it does not support. */
-const UNKNOWN_TO_OLDER: Readonly<Record<string, RegExp>> = {
-  [REDEFINE_TABLE]: /near "\?1": syntax error/,
-  [RENAME_INDEX]: /near "INDEX": syntax error/,
-};
 
 /**
  * Applies all alterations in one transaction.
@@ -75,7 +70,7 @@ export async function alterTables(
       if (former !== undefined) await retranslation.ofExpressions(name, former, columns, converts);
       const isNew = alteration.changes.some(({ kind }) => kind === "rename table");
       const renames = isNew ? constraintRenames(await stateOf(run, name, database), alteration.table!) : [];
-      for (const statement of renames) await runPlanned(run, statement, name);
+      for (const statement of renames) await runPlanned(run, statement);
       changed.push({ name, isNew, newColumns: alteration.changes.flatMap(newColumnOf) });
     }
     await retranslation.ofDependents(changed);
@@ -110,7 +105,7 @@ async function alterTable(
     // A check that the statement drops must not reject the converted values.
     const drops = changes.filter((change) => change.kind === "drop constraint");
     for (const statement of planOf(await stateOf(run, table, database), drops)) {
-      await runPlanned(run, statement, table);
+      await runPlanned(run, statement);
     }
     changes = changes.filter(({ kind }) => kind !== "drop constraint");
   }
@@ -132,7 +127,7 @@ async function alterTable(
   const name = changes.findLast((change) => change.kind === "rename table")?.to ?? table;
   const conversions = changes.filter((change) => change.kind === "convert values");
   for (const statement of planOf(present, renamed.changes)) {
-    const work = (): Promise<void> => runPlanned(run, statement, table);
+    const work = (): Promise<void> => runPlanned(run, statement);
     const redefines = statement.sql === REDEFINE_TABLE;
     for (const each of conversions) {
       if (redefines && each.isEarly) await convertValues(run, table, each, isChecked);
@@ -148,7 +143,7 @@ async function alterTable(
   if (counter.length > 0 && conversions.length > 0) {
     // The conversions may have raised the highest id.
     for (const statement of planOf(await stateOf(run, name, database), counter)) {
-      await runPlanned(run, statement, name);
+      await runPlanned(run, statement);
     }
   }
   if (searches !== undefined) await requireUniqueKeys(run, await stateOf(run, name, database), searches);
@@ -255,18 +250,11 @@ async function stateOf(run: Run, table: string, database: string): Promise<Table
   };
 }
 
-async function runPlanned(run: Run, { sql, parameters }: PlannedStatement, table: string): Promise<void> {
+async function runPlanned(run: Run, { sql, parameters }: PlannedStatement): Promise<void> {
   try {
     await run(sql, parameters);
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;
-    if (UNKNOWN_TO_OLDER[sql]?.test(error.message)) {
-      throw new MysqlFailure(
-        1235,
-        "42000",
-        `Cannot alter ${table}: the leader runs an older version of walraft; upgrade all nodes first`,
-      );
-    }
     const failure = failureOf(error);
     if (failure.number !== NULL_FOUND) throw error;
     throw new MysqlFailure(1138, "22004", `Invalid use of NULL value: ${failure.message}`);

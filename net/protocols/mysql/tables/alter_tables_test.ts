@@ -2,7 +2,6 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NO_TABLE } from "../sql/table_facts.ts";
 import { Buffer } from "node:buffer";
 import fc from "fast-check";
-import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../core/sql_text/schema_statements.ts";
 import type { SessionLimits } from "../../../../core/sql/session_limits.ts";
 import type { SqlParameters } from "../../../../core/sql/values.ts";
 import { SqlDatabase } from "../../../../tests/support/sql_database.ts";
@@ -20,7 +19,6 @@ const FACTS: ServerFacts = {
   own: () => null,
   lock: () => null,
   table: () => NO_TABLE,
-  supports: (feature) => feature === "typed_expressions",
   countsFound: false,
 };
 
@@ -37,19 +35,18 @@ class Shop {
     return new Shop(await SqlDatabase.open({ limits }));
   }
 
-  /** @param isOlder whether to simulate an older writer that lacks this version's statements */
-  async run(text: string, isOlder = false): Promise<void> {
+  async run(text: string): Promise<void> {
     const script = new Script(Buffer.from(text).toString("latin1"), FACTS);
     while (script.hasNext) {
       const statement = script.next()!;
       const { text: sql, more, alterations } = statement;
       if (alterations.length > 0) {
-        await alterTables(this.#session(isOlder), statement, "main", new AbortController().signal, FACTS);
+        await alterTables(this.#session(), statement, "main", new AbortController().signal, FACTS);
       } else this.database.batch([sql, ...more.map((each) => each.text)]);
     }
   }
 
-  #session(isOlder: boolean): Session {
+  #session(): Session {
     const { writer, pages } = this.database;
     const run = ({ text, kind }: StatementText, parameters: SqlParameters): unknown => {
       if (kind === "begin_immediate") return writer.beginTransaction();
@@ -59,11 +56,9 @@ class Shop {
         if (changed.pages.length > 0) pages.append(pages.tip + 1, changed.pages, changed.pageCount);
         return writer.pagesLocated(this.#number);
       }
-      const isDescribed = isOlder && (text === REDEFINE_TABLE || text === RENAME_INDEX);
       const statement = { sql: text, parameters };
       return writer.runInTransaction({
         statement,
-        isDescribed,
         format: "json",
         rowShape: "arrays",
         runMsMax: 60_000,
@@ -84,17 +79,11 @@ class Shop {
 const failsWith = (number: number, words: RegExp) => (error: unknown) =>
   error instanceof MysqlFailure && error.number === number && words.test(error.message);
 
-Deno.test("errors identify an older leader and the transaction size limit", async () => {
+Deno.test("an error identifies the transaction size limit", async () => {
   const shop = await Shop.open({ transactionBytesMax: 1_000_000 });
   await shop.run(
     "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, a TEXT, KEY k (a(9))); CREATE TABLE u (a INT)",
   );
-  const older = failsWith(1235, /older version of walraft; upgrade all nodes/);
-  await rejects(shop.run("ALTER TABLE t MODIFY a VARCHAR(9)", true), older);
-  await rejects(shop.run("ALTER TABLE t RENAME INDEX k TO l", true), older);
-  // An older writer supports these statements.
-  await shop.run("ALTER TABLE t ADD KEY l (id), DROP KEY k; CREATE INDEX k ON t (a)", true);
-
   for (let part = 0; part < 6; part += 1) {
     shop.database.execute(
       `INSERT INTO t (a) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500)

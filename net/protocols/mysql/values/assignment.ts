@@ -32,13 +32,11 @@ export interface Destination {
   readonly name: string;
   readonly declared: string;
   readonly isMarked: boolean;
-  /** Whether the table rejects invalid values although it is unmarked, as in release 0.3. */
+  /** Whether the table rejects invalid values although it is unmarked. Converting from release 0.3 stores this. */
   readonly isChecked?: boolean;
   readonly isCaseSensitive: boolean;
   /** Whether a value that does not fit is an error. Otherwise the closest value is stored, with a warning. */
   readonly isStrict: boolean;
-  /** Whether a text column cuts off invalid UTF-8 outside strict mode. Releases before 0.5 kept the bytes. */
-  readonly truncatesBytes?: boolean;
   readonly allowsInvalidDates?: boolean;
   readonly rejectsZeroDate: boolean;
   readonly rejectsZeroInDate: boolean;
@@ -293,13 +291,13 @@ function bits(count: number): Rule {
 }
 
 /** Excess trailing spaces are removed without an error, and CHAR removes all trailing spaces. */
-function text(length: number, isTrimmed: boolean, { isMarked, truncatesBytes }: Destination): Rule {
+function text(length: number, isTrimmed: boolean, { isMarked, isStrict }: Destination): Rule {
   const rule: Rule = (value, from) => {
     if (value instanceof Uint8Array) {
       try {
         return rule(BYTES.decode(value), TEXT);
       } catch {
-        const valid = truncatesBytes ? closestOf(rule(validPrefix(value), TEXT)) : value;
+        const valid = isStrict ? value : closestOf(rule(validPrefix(value), TEXT));
         return new Misfit(1366, `Incorrect string value: 0x${value.subarray(0, 16).toHex()}`, valid);
       }
     }

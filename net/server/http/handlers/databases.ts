@@ -43,7 +43,7 @@ export async function createDatabase(exchange: Exchange): Promise<HttpResponse> 
   const { node, adminKey: idempotencyKey } = exchange;
   const { index } = from === undefined
     ? await node.createDatabase(name, true, timeoutMs, idempotencyKey)
-    : await node.branch(from, { name, isTemplate: true, idempotencyKey, timeoutMs });
+    : await exchange.copyingNode.branch(from, { name, isTemplate: true, idempotencyKey, timeoutMs });
   return exchange.respond(201, { name, index } satisfies ResponseBody<"CreateDatabaseAnswer">, index);
 }
 
@@ -150,7 +150,7 @@ export async function unmark(exchange: Exchange): Promise<HttpResponse> {
 
 /** `PUT /v1/databases/{database}` */
 export async function restore(exchange: Exchange): Promise<HttpResponse> {
-  const { node, database: name, adminKey: idempotencyKey } = exchange;
+  const { database: name, adminKey: idempotencyKey } = exchange;
   const query = exchange.query(RestoreQuery);
   const replacing = replacingOf(query);
   const type = mediaType(exchange.request.headers.get("content-type"));
@@ -161,7 +161,7 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
     );
   }
   const parts = readChunks(exchange.request.body, exchange.deps.uploadBytesMax, query.timeout_ms);
-  const { index, pages, pageSize, warnings } = await node.restore(
+  const { index, pages, pageSize, warnings } = await exchange.copyingNode.restore(
     name,
     parts,
     query.timeout_ms,

@@ -29,8 +29,8 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
     idempotencyKey: exchange.adminKey,
     timeoutMs,
   };
-  const { node, database, deps: { access } } = exchange;
-  const made = await node.restoreAsOf(database, options);
+  const { database, deps: { access } } = exchange;
+  const made = await exchange.copyingNode.restoreAsOf(database, options);
   const isCopy = from !== undefined && from !== database;
   return restoredResponse(exchange, 200, made, isCopy ? access.warnAboutCopy(database) : undefined);
 }
@@ -40,7 +40,7 @@ export async function branch(exchange: Exchange): Promise<HttpResponse> {
   const { name, as_of: pointInTime, timeout_ms: timeoutMs } = await exchange.body(BranchRequestBody);
   const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
   const options = { name, asOf, idempotencyKey: exchange.adminKey, timeoutMs };
-  const made = await exchange.node.branch(exchange.database, options);
+  const made = await exchange.copyingNode.branch(exchange.database, options);
   return restoredResponse(exchange, 201, made, exchange.deps.access.warnAboutCopy(name));
 }
 
@@ -80,7 +80,7 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
   const { as_of: pointInTime, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
     RollbackRequestBody,
   );
-  const { node, database, adminKey: idempotencyKey, deps: { clock } } = exchange;
+  const { database, adminKey: idempotencyKey, deps: { clock } } = exchange;
   if ((pointInTime === undefined) === (to === undefined)) {
     const message =
       `Cannot roll back ${database}: specify either \`as_of\` (a point in time) or \`to\` (a database)`;
@@ -91,7 +91,7 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
     const keepAs = chosen ?? undoneName(database, clock.wallMs(), count);
     try {
       const options = { target, keepAs, isNameGenerated: chosen === undefined, idempotencyKey, timeoutMs };
-      const { index, shows, keptAs = keepAs } = await node.rollback(database, options);
+      const { index, shows, keptAs = keepAs } = await exchange.copyingNode.rollback(database, options);
       const warning = exchange.deps.access.warnAboutCopy(keptAs);
       const response: ResponseBody<"RollbackAnswer"> = {
         index,

@@ -108,7 +108,6 @@ function lockCall(writer: SqlWriter, { name, values, start = 0 }: Call): string 
     start,
     isDeferred: writer.defersLocks,
     isInBranch: !writer.locksOutsideBranches.has(start),
-    isNumeric: typeof plain[0] === "string" && values[0]!.kind !== "string",
     values: isPlain ? plain : undefined,
   };
   if (!call.isDeferred) return writer.placeholder(call);

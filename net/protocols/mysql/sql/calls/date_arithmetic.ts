@@ -9,7 +9,6 @@ import {
   builtIn,
   constant,
   type Context,
-  hasRules05,
   isGiven,
   Level,
   operand,
@@ -108,7 +107,7 @@ function timeSum(name: string): CallForms[string] {
 
 /** ADDTIME and SUBTIME read a string as a datetime only if it includes a time of day. */
 function timeOperand(context: Context, value: Value): Value {
-  if (value.type.kind !== "text" || isSqliteDate(value) || !hasRules05(context)) {
+  if (value.type.kind !== "text" || isSqliteDate(value) || context.isPortable) {
     return asString(context, value);
   }
   return isGiven(value) ? asTime(context, value) : added(value.type, "leading_time", value);

@@ -1,7 +1,6 @@
 /** For a unit such as DAY_HOUR, MySQL reads the value as a time, and many functions then omit their date. */
 import { type Call, type Expression, word } from "../grammar/expression_tree.ts";
 import { compile } from "../expressions/compiler.ts";
-import { hasRules05 } from "../expressions/value.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 /** The functions that keep the day. TIMESTAMP does so only with two arguments. */
@@ -11,7 +10,7 @@ const KEEPS_DAY = /^(?:DATE_(?:ADD|SUB)|(?:ADD|SUB)(?:DATE|TIME)|TIMESTAMPADD|ST
 export function withoutDroppedDay(writer: SqlWriter, call: Call): Expression | undefined {
   const [unit, date] = call.values;
   if (call.name !== "EXTRACT" || unit?.kind !== "string" || !unit.text.startsWith("DAY_")) return undefined;
-  if (!hasRules05(writer) || !dropsDay(date!) || !compile(writer, date!).type.kind.startsWith("date")) {
+  if (writer.isPortable || !dropsDay(date!) || !compile(writer, date!).type.kind.startsWith("date")) {
     return undefined;
   }
   const extract = (branch: Expression): Expression => ({ ...call, values: [unit, branch] });

@@ -38,7 +38,7 @@ export function collatedType(declared: string, collation: DeclaredCollation): My
   return typeOfDeclared(declared, collation === "binary" ? "sensitive" : "insensitive", orderIn(collation));
 }
 
-/** Returns the COLLATE clause of a column. A comment records the order. Older nodes keep it when they alter the table. */
+/** Returns the COLLATE clause of a column. A comment records the order. */
 export function collateClause(collation: DeclaredCollation): string {
   if (collation === "binary") return "COLLATE BINARY";
   return collation === "unicode" ? "COLLATE NOCASE" : `COLLATE /* walraft order 1 ${collation} */ NOCASE`;

@@ -25,6 +25,7 @@ export function variableWith(
   name: string,
 ): string | number | undefined {
   if (VARIABLES.some((each) => each === name)) return settings?.[name] ?? DEFAULTS[name];
+  if (name === "walraft_dialect") return DEFAULTS[name];
   const value = client.variable(name);
   if (name !== "sql_mode") return value;
   return `${String(value).replace(MODES, "").replace(/PIPES_AS_CONCAT/i, "")},${settings?.[name] ?? ""}`;

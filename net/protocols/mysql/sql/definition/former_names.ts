@@ -1,6 +1,6 @@
 /**
  * Renaming table `t` to `u` renames constraints such as `t_ibfk_1`, as in MySQL. Release 0.8 kept their names, so
- * migrations may use the former ones. A comment after the constraint records them, and SQLite and older nodes ignore it.
+ * migrations may use the former ones. A comment after the constraint records them, and SQLite ignores it.
  */
 import { Buffer } from "node:buffer";
 

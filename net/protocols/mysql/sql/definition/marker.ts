@@ -1,6 +1,6 @@
 /**
  * The table constraints that record how a table stores its values. Their conditions are always true, so they have
- * no effect in stock SQLite or on an older node.
+ * no effect in stock SQLite.
  */
 import { TABLE_MARKER } from "../table_facts.ts";
 import { COLLATION_NAMES, type DeclaredCollation } from "./collations.ts";

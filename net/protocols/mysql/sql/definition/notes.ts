@@ -1,6 +1,6 @@
 /**
  * Records facts that translation would lose, such as the MySQL text of a view. A note is a SQL comment in the stored
- * definition, so SQLite and older nodes ignore it. It holds base64-encoded JSON.
+ * definition, so SQLite ignores it. It holds base64-encoded JSON.
  */
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";

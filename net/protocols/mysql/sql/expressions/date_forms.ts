@@ -1,7 +1,7 @@
 /**
  * Compares dates in tables without `TABLE_MARKER`. Such a table may store the same time as `2026-01-02`,
  * `2026-01-02 00:00:00`, `2026-01-02 00:00:00.000` or `2026-01-02T00:00:00Z`. The comparisons use built-in
- * SQL, so they also work during an upgrade.
+ * SQL, so they also work in definitions.
  */
 import { BOOLEAN, COMPARED_DATETIME, hasAnyForm, scaleOf, TEXT, TIME } from "../../values/types.ts";
 import type { Query } from "../forms/query.ts";

@@ -8,7 +8,7 @@ import { DATETIME, isNumeric } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
 import { settingOf, unsupportedMode } from "../setting_effects.ts";
 import type { Column } from "../table_facts.ts";
-import { addedFor, type Context, isGiven, precomputed, row, type Value } from "./value.ts";
+import { added, type Context, isGiven, precomputed, row, type Value } from "./value.ts";
 
 /** Matches a string, or a keyword with which SQLite reads the clock. */
 const CLOCK_OR_STRING = /'[^']*'|\bCURRENT_(TIMESTAMP|DATE|TIME)\b/gi;
@@ -46,7 +46,7 @@ export function toUtc(context: Context, local: Value): Value {
 function moved(context: Context, value: Value, from: string, to: string): Value {
   const type = value.type.kind === "date" || isNumeric(value.type) ? DATETIME : value.type;
   return precomputed(context, value, type, (given) => inZone(given, from, to)) ??
-    addedFor(context, "time_zone", type, "in_zone", value, quoted(from), quoted(to));
+    added(type, "in_zone", value, quoted(from), quoted(to));
 }
 
 /** Returns a column's value as the client's settings present it. */

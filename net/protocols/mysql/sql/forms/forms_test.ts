@@ -23,7 +23,10 @@ Deno.test("a table from mysqldump keeps its AUTO_INCREMENT value and indexes", (
     database.prepare(`SELECT name, "unique" AS u FROM pragma_index_list('author')`).all().map((row) => ({
       ...row,
     })),
-    [{ name: "author.both", u: 0 }, { name: "author.by_name", u: 1 }],
+    [{ name: "author.both", u: 0 }, { name: "author.by_name (prefixes)", u: 1 }, {
+      name: "author.by_name",
+      u: 1,
+    }],
   );
 });
 
@@ -41,15 +44,10 @@ Deno.test("MySQL-only column types are translated", () => {
   throws(() => database.exec("UPDATE `a b` SET `it's` = 'z'"), /CHECK/);
 });
 
-Deno.test("SQLite table definitions pass through unchanged", () => {
-  for (
-    const text of [
-      "CREATE TABLE t (a, b INT) STRICT, WITHOUT ROWID",
-      "CREATE TABLE t AS SELECT 1",
-    ]
-  ) {
-    deepStrictEqual(inSqlite(text).map((each) => each.replace(",\n", ", ")), [text]);
-  }
+Deno.test("SQLite table definitions only get the marker", () => {
+  deepStrictEqual(inSqlite("CREATE TABLE t (a, b INT) STRICT, WITHOUT ROWID"), [
+    'CREATE TABLE t (a,\nb INT,\nCONSTRAINT "walraft mysql 1" CHECK (1)) STRICT, WITHOUT ROWID',
+  ]);
   throws(() => inSqlite("CREATE TABLE t (a TEXT AUTO_INCREMENT)"), { number: 1064 });
 });
 

@@ -14,7 +14,7 @@ export interface NamedAccount {
   readonly name: AccountName | undefined;
   /** The password after IDENTIFIED BY, if any. */
   readonly password: string | undefined;
-  /** An unenforced restriction that release 0.4 accepted, if any. */
+  /** A restriction that cannot be enforced, if any. */
   readonly ignored?: string | undefined;
 }
 

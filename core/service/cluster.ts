@@ -1,4 +1,3 @@
-import type { PeerFeature } from "../base/peer_features.ts";
 import type { DiskUsage } from "../base/resources/disk_usage.ts";
 import type { RefusedStatement } from "../executor/scheduling/quarantine.ts";
 import type { LogIndex, Milliseconds, NodeId, Unsigned64 } from "../base/ids.ts";
@@ -10,8 +9,6 @@ export interface Cluster {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   isReady(): boolean;
-  /** Whether every node that could run a statement supports the feature. */
-  supports(feature: PeerFeature): boolean;
   /**
    * Call this before storing anything that the last release would misread or ignore. Once it resolves, the upgrade
    * can no longer be abandoned. A node that is down is no obstacle if it last ran this release.

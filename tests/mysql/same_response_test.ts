@@ -79,7 +79,6 @@ function connect(cluster: NodeCluster, id: number): Commands {
 /** Each node gets the requests in its own, identical cluster, so that successful writes are comparable too. */
 async function responsesOf(id: number): Promise<readonly string[]> {
   const cluster = await NodeCluster.start(2);
-  await cluster.until(() => cluster.node(id).supports("extended_functions"));
   const commands = connect(cluster, id);
   const responses: string[] = [];
   const send = async (command: number, body: Uint8Array): Promise<Buffer> => {

@@ -178,7 +178,7 @@ Deno.test("an option limits the size of a transaction", async () => {
     message: /819200.*--transaction-bytes/,
   });
   await cluster.execute(fill(400));
-  ok(!cluster.events.some(({ name }) => name === "large_commit_begun"));
+  strictEqual(await count(cluster, 2), 400);
   await cluster.close();
 });
 

@@ -314,7 +314,6 @@ const CALLS: {
   addMember: ["admin", (node) => node.addMember({ raftAddress: "", httpAddress: "" }, 1_000)],
   removeMember: ["admin", (node) => node.removeMember(9, 1_000)],
   changeMember: ["admin", (node) => node.changeMember(9, {}, 1_000)],
-  supports: ["nothing", (node) => node.supports("typed_expressions")],
   traits: ["nothing", (node) => node.traits()],
   transferLeadership: ["admin", (node) => node.transferLeadership(9, 1_000)],
   allowNewFormats: ["admin", (node) => node.allowNewFormats("A test")],

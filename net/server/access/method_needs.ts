@@ -53,7 +53,6 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   nodeId: "nothing",
   clusterId: "nothing",
   isReady: "nothing",
-  supports: "nothing",
   runsHere: "nothing",
   httpAddresses: "nothing",
   traits: "nothing",

@@ -69,7 +69,10 @@ Deno.test("the last release's public interface is still supported, except for an
   equal(release.commit, LAST_RELEASE, "record the last release with surface.ts");
   const found = losses(release, await readSurface(ROOT, ""));
   const unannounced = found.filter((loss) => !REMOVED.some(({ losses }) => losses.test(loss)));
-  ok(unannounced.length === 0, `Restore these, or list them in releases/announced.ts:\n${unannounced.join("\n")}`);
+  ok(
+    unannounced.length === 0,
+    `Restore these, or list them in releases/announced.ts:\n${unannounced.join("\n")}`,
+  );
   deepEqual(
     REMOVED.filter(({ losses }) => !found.some((loss) => losses.test(loss))),
     [],

@@ -44,7 +44,39 @@ export interface ProgramCorrection extends Announced {
 
 export type Correction = ScriptCorrection | MysqlCorrection | DqliteCorrection | ProgramCorrection;
 
-export const REMOVED: readonly Removal[] = [];
+export const REMOVED: readonly Removal[] = [
+  {
+    changelog: "Replace the `--wire` options",
+    losses: /^\w+ --(advertise-wire|wire|wire-insecure|wire-port):|: option_renamed$/,
+  },
+  {
+    changelog: "Update alerts that use former names",
+    losses: /^metrics: walraft_(sql_workers_replaced|write_sqlite_worker_seconds)_total$/,
+  },
+  {
+    changelog: "Correct the options of a cluster that started on 0.1",
+    losses:
+      /--allow-old-members:|^events: (old_folder_accepted|engine_kept|format_not_recorded|log_readable_by_older_versions)$/,
+  },
+  {
+    changelog: "libSQL clients always receive the libSQL server's error codes",
+    losses: /^(compat |Compatibility\.|\w+ \/v1\/compatibility ).*libsql[-_]?(errors|unique[-_]?code)\b/i,
+  },
+  {
+    changelog: "`walraft/wire` and `walraft/tuple` are removed",
+    losses: /^module walraft\/(wire|tuple)$|^dqlite request (hello|read|write)$/,
+  },
+  {
+    changelog: "`walraft compat` no longer has `--release`",
+    losses:
+      /^(compat --|POST \/v1\/compatibility application\/json\.)(release|mysql[-_](dialect|unmarked[-_]tables))\b/,
+  },
+  {
+    changelog: "Clusters from before 0.5.0 follow the current rules",
+    losses:
+      /^events: (idempotency_key_reused|old_behavior_kept|mysql_account_ambiguous|mysql_grants_unreviewed)$/,
+  },
+];
 
 /** Results that have changed. Each names the reference that shows the correct one. */
 export const CORRECTED: readonly Correction[] = [];

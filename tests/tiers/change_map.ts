@@ -23,7 +23,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/group/concurrent/": "net/server/sessions/ isolation/ clients/isolation",
   "core/group/fleet/": "cluster/fleet_ sim/fleet",
   "core/group/live/": "cluster/live_queries",
-  "core/group/members/": "cluster/members cluster/upgrade_simultaneous",
+  "core/group/members/": "cluster/members cluster/upgrade_formats cluster/upgrade_simultaneous",
   "core/group/mounts/": "mount/ cluster/mount_ sim/mount_",
   "core/group/quotas/": "cluster/quotas",
   "core/group/reads/": "cluster/history cluster/write_read",

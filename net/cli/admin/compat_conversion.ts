@@ -36,7 +36,7 @@ export async function runConversion(
     output.stdout("Nothing to convert\n");
     return EXIT.ok;
   }
-  output.stdout(describe(plan, output.columns));
+  output.stdout(describe(plan));
   if (plan.grants_access) {
     const gains = [
       ...plan.accounts.map((id) => `MySQL account ${id}`),
@@ -60,7 +60,8 @@ export async function runConversion(
   return EXIT.ok;
 }
 
-function describe({ databases }: Conversion, columns: number | undefined): string {
+/** Nothing is shortened to fit the terminal, because the operator confirms these values. */
+function describe({ databases }: Conversion): string {
   const rows = databases.map((each) => [
     each.database,
     each.former_release,
@@ -81,7 +82,7 @@ function describe({ databases }: Conversion, columns: number | undefined): strin
       "|| will always concatenate. If your programs use it as OR, first set --mysql-sql-mode STRICT_TRANS_TABLES.",
     );
   }
-  return `${alignTable(HEADER, rows, HEADER.map(() => false), columns)}\n${notes.join("\n")}\n`;
+  return `${alignTable(HEADER, rows, HEADER.map(() => false), undefined)}\n${notes.join("\n")}\n`;
 }
 
 /** Each node has its own `--cors-origin`. */

@@ -57,13 +57,17 @@ export function converted(old: MysqlMeaning, hasTimestamps: boolean): MysqlMeani
   if (!isUnconverted(old)) return old;
   const release = hasTimestamps || old.release === "0.5-local" ? "0.5-local" : "0.5";
   if (old.mysqlDialect === "mysql") return { ...old, release };
-  const modes = new Set([PIPES, ...old.mysqlSqlMode.split(",").filter((mode) => mode !== "")]);
-  return {
-    release,
-    mysqlDialect: "mysql",
-    mysqlSqlMode: [...modes].join(),
-    mysqlUnmarkedTables: "unchecked",
-  };
+  const mysqlSqlMode = withPipes(old.mysqlSqlMode);
+  return { release, mysqlDialect: "mysql", mysqlSqlMode, mysqlUnmarkedTables: "unchecked" };
+}
+
+/** Whether `||` concatenates, instead of meaning OR. */
+export function concatenates({ mysqlSqlMode, mysqlDialect }: MysqlMeaning): boolean {
+  return mysqlDialect === "sqlite" || mysqlSqlMode.includes(PIPES);
+}
+
+export function withPipes(sqlMode: string): string {
+  return [...new Set([PIPES, ...sqlMode.split(",").filter((mode) => mode !== "")])].join();
 }
 
 /** Returns the change to a row that gives it the wanted meaning. It stores no value that the row would inherit. */

@@ -14,11 +14,13 @@ import {
 } from "../../../core/base/tables/compatibility_table.ts";
 import {
   changeTo,
+  concatenates,
   converted,
   hasLocalTimestamps,
   isOldRelease,
   isUnconverted,
   meaningOf,
+  withPipes,
 } from "../../../core/base/tables/mysql_meaning.ts";
 import {
   HAS_LOCAL_VIEW,
@@ -71,24 +73,31 @@ function selectIn(client: Client, signal: AbortSignal): SelectSettings {
   return (sql, params) => readSettingsRows(client, sql, params, { signal });
 }
 
-/**
- * Returns the one release that stands for a database's settings.
- * @param timeMs the time of the database's state, which may precede a conversion
- */
+/** What a backup or an archive records about a database's meaning. */
+export interface Recorded {
+  /** The one release that stands for the database's release and dialect. */
+  readonly release: StoredRelease;
+  /** Whether `||` concatenated for MySQL clients. */
+  readonly pipes?: boolean;
+}
+
+/** @param timeMs the time of the database's state, which may precede a conversion */
 export async function recordedRelease(
   name: string,
   timeMs: number,
   clusterId: string,
   select: SelectSettings,
-): Promise<StoredRelease> {
+): Promise<Recorded> {
   const [own, defaults] = await settingsOf(name, select);
-  const { release, mysqlDialect } = meaningOf(own, defaults, clusterId);
-  if (mysqlDialect === "sqlite") return "0.2";
   // If no release is stored, only marked tables matter, and those did not exist before 0.4.
-  if (release === "0.2" || (release === "unknown" && !own?.release && !defaults?.release)) return "0.4";
-  if (release !== "0.5") return release;
+  const implied = isSince05(clusterId) ? "0.5" : "0.4";
+  const meaning = meaningOf(own, { ...defaults, release: defaults?.release ?? implied }, clusterId);
+  const [{ release, mysqlDialect }, pipes] = [meaning, concatenates(meaning)];
+  if (mysqlDialect === "sqlite") return { release: "0.2", pipes };
+  if (release !== "0.5") return { release: release === "0.2" ? "0.4" : release, pipes };
   const [conversion] = await select(SELECT_CONVERTED_MS, [name, own?.release ? 1 : 0]);
-  return conversion !== undefined && timeMs <= Number(conversion.converted_ms) ? "0.5-local" : release;
+  const isEarlier = conversion !== undefined && timeMs <= Number(conversion.converted_ms);
+  return { release: isEarlier ? "0.5-local" : release, pipes };
 }
 
 /** Writes `FILE.release` next to a backup whose meaning depends on the release. */
@@ -107,14 +116,12 @@ export async function saveRelease(
     const { clusterId } = await client.cluster({ signal });
     const { asOf } = options;
     const timeMs = asOf === undefined || typeof asOf === "number" ? Infinity : new Date(asOf).getTime();
-    const release = await recordedRelease(name, timeMs, clusterId, selectIn(client, signal));
-    const changesStatements = isOldRelease(release) && release !== "0.4";
-    if (!changesStatements && !(await tracesOf(name, context, options)).timestamps) return;
+    const { release, pipes } = await recordedRelease(name, timeMs, clusterId, selectIn(client, signal));
+    if (!pipes && !(await tracesOf(name, context, options)).timestamps) return;
     // Earlier releases ignore a file whose release they do not know.
-    const saved = release === "0.5-local" ? { release: "0.4", converted: true } : { release };
-    await Deno.writeTextFile(path, `${JSON.stringify({ version: FILE_VERSION, ...saved })}\n`, {
-      mode: 0o600,
-    });
+    const known = release === "0.5-local" ? { release: "0.4", converted: true } : { release };
+    const saved = JSON.stringify({ version: FILE_VERSION, ...known, ...pipes && { pipes } });
+    await Deno.writeTextFile(path, `${saved}\n`, { mode: 0o600 });
   } catch (error) {
     // Only an admin can read the settings. The backup is complete, and a restore warns if it needs the release.
     if (!isWalraftError(error)) throw error;
@@ -122,19 +129,19 @@ export async function saveRelease(
 }
 
 /** Reads what `saveRelease` wrote. A file in any other format counts as missing. */
-export async function savedRelease(file: string): Promise<StoredRelease | undefined> {
+export async function savedRelease(file: string): Promise<Recorded | undefined> {
   const saved = await Deno.readTextFile(`${file}.release`).then(JSON.parse).catch(() => undefined);
   if (saved?.version !== FILE_VERSION || !STORED_RELEASES.includes(saved.release)) return undefined;
-  return saved.converted === true ? "0.5-local" : saved.release;
+  return { release: saved.converted === true ? "0.5-local" : saved.release, pipes: saved.pipes === true };
 }
 
 /**
  * Gives a restored database the meaning that it had before, or warns if that is not possible.
- * @param recorded returns the release that the backup or archive records
+ * @param recorded returns what the backup or archive records
  */
 export async function restoreRelease(
   name: string,
-  recorded: () => Promise<StoredRelease | undefined>,
+  recorded: () => Promise<Recorded | undefined>,
   context: ClientContext,
 ): Promise<void> {
   const { output, signal } = context;
@@ -147,7 +154,9 @@ export async function restoreRelease(
   if (name === SETTINGS_DATABASE) return;
   try {
     traces = await tracesOf(name, context);
-    const known = traces.view ? "0.5-local" : await recorded();
+    const record = await recorded();
+    const known = traces.view ? "0.5-local" : record?.release;
+    if (record?.pipes) await restorePipes(name, context);
     if (!traces.timestamps && (known === undefined || !isOldRelease(known))) return;
     const client = await settingsOwner(name, context);
     const { clusterId } = await client.cluster({ signal });
@@ -171,6 +180,17 @@ export async function restoreRelease(
     if (!isWalraftError(error)) throw error;
     if (traces?.timestamps && !traces.view) warn(`its release could not be set (${error.message})`);
   }
+}
+
+/** A conversion stores the meaning of `||` in `sql_mode`. A mode that was set for this name stays. */
+async function restorePipes(name: string, context: ClientContext): Promise<void> {
+  const [client, { signal }] = [await settingsOwner(name, context), context];
+  const [own, defaults] = await settingsOf(name, selectIn(client, signal));
+  const current = meaningOf(own, defaults, (await client.cluster({ signal })).clusterId);
+  if (concatenates(current) || typeof own?.mysqlSqlMode === "string") return;
+  const mysqlSqlMode = withPipes(current.mysqlSqlMode);
+  await store(client, name, { mysqlSqlMode }, true, signal);
+  context.output.stderr(`Note: ${name} keeps || as concatenation, with the sql_mode ${mysqlSqlMode}\n`);
 }
 
 function describeRestored(name: string, release: StoredRelease, isGuess: boolean): string {

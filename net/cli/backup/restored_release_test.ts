@@ -36,7 +36,9 @@ Deno.test("a restore keeps the release that wrote TIMESTAMP values, or warns tha
     const context = { ...capturedContext(), client };
     await cluster.finish(client.createDatabase(name));
     await cluster.finish(client.database(name).batch(schema.map((sql) => ({ sql }))));
-    await cluster.finish(restoreRelease(name, () => Promise.resolve(recorded), context));
+    await cluster.finish(
+      restoreRelease(name, () => Promise.resolve(recorded && { release: recorded }), context),
+    );
     match(context.output.err, printed, name);
   }
   const settings = await cluster.finish(client.compatibility());
@@ -63,7 +65,7 @@ Deno.test("a backup records the release, and a restore does not undo a conversio
       for (const [settings, expected] of cases) {
         await storeSettings(cluster.node(1), "main", settings);
         await saveRelease("main", file, {}, context);
-        strictEqual(await savedRelease(file), expected);
+        strictEqual((await savedRelease(file))?.release, expected);
       }
       strictEqual(
         await Deno.readTextFile(`${file}.release`),
@@ -72,24 +74,37 @@ Deno.test("a backup records the release, and a restore does not undo a conversio
     } finally {
       for (const path of [file, `${file}.release`]) await Deno.remove(path);
     }
-    for (
-      const [recorded, expected] of [["0.4", "0.5-local"], [undefined, "0.5-local"], [
-        "0.5",
-        undefined,
-      ]] as const
-    ) {
-      await restoreRelease("main", () => Promise.resolve(recorded), context);
+    const restores = [["0.4", "0.5-local"], [undefined, "0.5-local"], ["0.5", undefined]] as const;
+    for (const [recorded, expected] of restores) {
+      await restoreRelease("main", () => Promise.resolve(recorded && { release: recorded }), context);
       strictEqual((await client.compatibility())[0]?.release, expected);
     }
+  }));
+
+Deno.test("a backup of a converted database keeps || as concatenation", () =>
+  ClientCluster.with(1, "CREATE TABLE t (a)", async ({ client }) => {
+    const context = { ...capturedContext(), client };
+    const directory = await Deno.makeTempDir();
+    try {
+      await client.setCompatibility("main", { mysqlSqlMode: "PIPES_AS_CONCAT,STRICT_TRANS_TABLES" });
+      await client.setCompatibility("chosen", { mysqlSqlMode: "" });
+      await saveRelease("main", `${directory}/a.db`, {}, context);
+      for (const name of ["chosen", "copy"]) {
+        await client.createDatabase(name);
+        await restoreRelease(name, () => savedRelease(`${directory}/a.db`), context);
+      }
+    } finally {
+      await Deno.remove(directory, { recursive: true });
+    }
+    const [chosen, copy, main] = (await client.compatibility()).map(({ mysqlSqlMode }) => mysqlSqlMode);
+    deepStrictEqual([chosen, copy], ["", main]);
   }));
 
 Deno.test("the settings of a cluster from before 0.5 must be converted, even if they hold no release", () =>
   ClientCluster.with(1, TABLE, async ({ client }) => {
     const context = { ...capturedContext(), client };
-    const origins = [["9c47ba4fc1a50005c18f6242a8843179", undefined], [
-      "9c47ba4fbd946ee3c18f6242a8843179",
-      "0.4",
-    ]];
+    const [newId, oldId] = ["9c47ba4fc1a50005c18f6242a8843179", "9c47ba4fbd946ee3c18f6242a8843179"];
+    const origins = [[newId, undefined], [oldId, "0.4"]];
     for (const [origin, expected] of origins) {
       await restoreClusterRelease(origin, context);
       strictEqual((await client.compatibility())[0]?.release, expected);
@@ -100,7 +115,7 @@ Deno.test("version 1 of a backup's release file stays readable", async () => {
   const path = await Deno.makeTempFile({ suffix: ".release" });
   try {
     await Deno.writeTextFile(path, '{"version":1,"release":"0.4"}\n');
-    strictEqual(await savedRelease(path.replace(/\.release$/, "")), "0.4");
+    deepStrictEqual(await savedRelease(path.replace(/\.release$/, "")), { release: "0.4", pipes: false });
   } finally {
     await Deno.remove(path);
   }

@@ -4,6 +4,7 @@ import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { before } from "../../../tests/support/fleet_clusters.ts";
 import { runCommandLine } from "../command_line.ts";
 import { type MoveOptions, runMove } from "./run_move.ts";
+import { storeSettings } from "../../../tests/support/old_settings.ts";
 import { writeSettings } from "../../client/cluster/settings_rows.ts";
 
 const DRAIN = { fromCluster: "a", to: "b,c" };
@@ -61,6 +62,23 @@ Deno.test("a drain checks every target first, catches a new database, and names 
   );
   equal(await owners(), "bcbc");
   match(await move({ fromCluster: "a", to: "b" }), /Databases: none/);
+});
+
+Deno.test("a moved database keeps its meaning, whatever the defaults of the two clusters", async () => {
+  await using setup = await start();
+  const { fixture, fleet, move } = setup;
+  await fleet.finish(storeSettings(fleet.service("a"), "t1", { release: "0.5-local" }));
+  await fleet.finish(storeSettings(fleet.service("a"), "*", { release: "0.3" }));
+  await fleet.finish(storeSettings(fleet.service("b"), "*", { mysqlSqlMode: "TRADITIONAL" }));
+  await move({ fromCluster: "a", to: "b" });
+  const settings = await fleet.finish(fixture.client("b").pinned().compatibility());
+  deepStrictEqual(
+    settings.slice(1, 3).map(({ database, release, mysqlSqlMode }) => [database, release, mysqlSqlMode]),
+    [
+      ["t1", "0.5-local", "STRICT_TRANS_TABLES"],
+      ["t2", "0.3", "PIPES_AS_CONCAT,STRICT_TRANS_TABLES"],
+    ],
+  );
 });
 
 Deno.test("a balance stays within the named clusters, and a second one moves nothing", async () => {

@@ -3,10 +3,9 @@ import { DatabaseSync } from "node:sqlite";
 import { readOwner } from "../../../../core/archive/owners.ts";
 import { NoState } from "../../../../core/archive/restore_state.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
-import type { StoredRelease } from "../../../../core/base/tables/compatibility_table.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
 import type { ClientContext } from "../../connection/client_command.ts";
-import { recordedRelease, restoreRelease, type SelectSettings } from "../restored_release.ts";
+import { type Recorded, recordedRelease, restoreRelease, type SelectSettings } from "../restored_release.ts";
 import type { ArchiveSource } from "./archive_source.ts";
 
 /** Fetches the archived settings on first use. */
@@ -24,7 +23,7 @@ export class ArchivedReleases implements Disposable {
    * Returns undefined for a Litestream archive, or if the settings were lost to corruption.
    * @param timeMs the time of the restored state
    */
-  async of(name: string, timeMs: number): Promise<StoredRelease | undefined> {
+  async of(name: string, timeMs: number): Promise<Recorded | undefined> {
     const owner = await (this.#owner ??= readOwner(this.#source.store));
     const select = owner && await (this.#select ??= this.#openSettings());
     return select && await recordedRelease(name, timeMs, owner!.clusterId, select);

@@ -51,7 +51,7 @@ async function use(stream: Stream, hasCursors: boolean): Promise<unknown[]> {
       await skipped,
     );
   }
-  await rejects(stream.query("SELEC"), /SQLite error/);
+  await rejects(stream.query("SELEC"), /SQL string could not be parsed/);
   stream.closeGracefully();
   return heard;
 }

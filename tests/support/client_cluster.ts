@@ -1,11 +1,9 @@
 /** Connects the TypeScript client to a `NodeCluster`. */
-import { NodeError } from "../../core/base/errors.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { Clock } from "../../core/base/ports.ts";
 import { Client } from "../../net/client/client.ts";
 import type { Fetch, Runtime } from "../../net/client/calls/runtime.ts";
 import type { Database } from "../../net/client/database.ts";
-import { toErrorBody } from "../../net/common/error_body.ts";
 import { fetchFrom } from "../../net/embedded/app_fetch.ts";
 import { HranaHttp } from "../../net/protocols/hrana/http.ts";
 import { HranaService } from "../../net/protocols/hrana/service.ts";
@@ -99,28 +97,6 @@ export class ClientCluster {
     const extensions = [new HranaHttp(hrana, "0")];
     this.#apps.set(`${8_000 + id}`, createApp({ clock, version: "test", extensions, access }));
     return hrana;
-  }
-
-  /** Returns a client whose nodes reject these query parameters and body fields, as an older version does. */
-  clientOfOlderNodes(unknown: readonly string[]): Client {
-    const fetch: Fetch = async (url, init) => {
-      const body = typeof init.body === "string" ? JSON.parse(init.body) : {};
-      const parameter = unknown.find((name) => new URL(url).searchParams.has(name));
-      const field = parameter === undefined ? unknown.find((name) => name in body) : `query.${parameter}`;
-      if (field !== undefined && !url.endsWith("/rollback")) {
-        const details = {
-          field,
-          unrecognized: parameter === undefined ? "field" : "query_parameter",
-        } as const;
-        return Response.json(toErrorBody(new NodeError("bad_request", "Unknown", details)), { status: 400 });
-      }
-      const response = await this.runtime.fetch(url, init);
-      // The client probes a node during a long request, and that response is not JSON.
-      if (url.endsWith("/livez")) return response;
-      const fields = Object.entries(await response.json()).filter(([name]) => !unknown.includes(name));
-      return Response.json(Object.fromEntries(fields), response);
-    };
-    return new Client("http://127.0.0.1:8001", {}, { ...this.runtime, fetch });
   }
 
   /** Sends an HTTP request to one node. */

@@ -7,6 +7,7 @@ import { capturedContext } from "../../tests/support/captured_context.ts";
 import { latin1, utf16 } from "../../tests/support/memory_file.ts";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
 import { runCommandLine } from "./command_line.ts";
+import { readScript } from "./schema/migration_files.ts";
 
 /** Runs a command with `bytes` both in FILE and on standard input. The database has an empty table `t`. */
 async function run(words: readonly string[], bytes: Uint8Array) {
@@ -82,4 +83,23 @@ Deno.test("an option file is decoded by its byte order mark, and is otherwise st
   const { code, err } = await run(["shell", "--config=FILE"], latin1(config));
   match(err, /config file .*: it is not UTF-8 text \(line 1\); save it as UTF-8\n$/);
   equal(code, 2);
+});
+
+Deno.test("a migration has the same text in every encoding, so its checksum does not change", async () => {
+  const file = await Deno.makeTempFile({ prefix: "walraft-test-" });
+  const sql = "-- é\r\nSELECT 1;\r\n";
+  const saved: [bytes: Uint8Array, encoding?: string][] = [
+    [Buffer.from(`\ufeff${sql}`)],
+    [utf16(`\ufeff${sql}`, false)],
+    [utf16(sql), "utf-16le"],
+    [latin1(sql), "windows-1252"],
+  ];
+  try {
+    for (const [bytes, encoding] of saved) {
+      await Deno.writeFile(file, bytes);
+      equal(await readScript(file, { encoding }), "-- é\nSELECT 1;\n");
+    }
+  } finally {
+    await Deno.remove(file);
+  }
 });

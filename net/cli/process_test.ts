@@ -1,11 +1,12 @@
 /** Tests the CLI as a separate process, with real standard streams and signals. */
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
 import { withoutWaitNotice } from "../../tests/support/captured_context.ts";
 import { freePorts } from "../../tests/support/free_ports.ts";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
-import { PERMISSIONS } from "./self_command.ts";
+import { PERMISSIONS, selfCommand } from "./self_command.ts";
 
 const url = (path: string) => new URL(path, import.meta.url).href;
 
@@ -104,6 +105,27 @@ Deno.test("the shell reads a pipe to the end and returns exit codes", async () =
     assert.equal(usage.code, 2);
     assert.match(usage.err, /^walraft: Cannot use "xml" for --mode/);
   });
+});
+
+Deno.test("the shell checks a redirected file without consuming it", async () => {
+  await using node = new SqliteNode();
+  const file = await Deno.makeTempFile();
+  const [program, ...leading] = selfCommand({}, Deno.execPath(), url("../../main.ts"));
+  const shell = async (script: Uint8Array): Promise<string> => {
+    await Deno.writeFile(file, script);
+    const args = ["-c", 'exec "$@" <"$0" 2>&1', file, program!, ...leading, "shell", "--mode=csv"];
+    const { stdout } = await new Deno.Command("sh", { args, env: { WALRAFT_URL: node.url } }).output();
+    return withoutWaitNotice(new TextDecoder().decode(stdout));
+  };
+  try {
+    const start = "CREATE TABLE t AS SELECT 1 AS a;\n";
+    // The script is longer than the text that the shell reads ahead from a pipe.
+    const long = Buffer.concat([Buffer.from(start), Buffer.alloc(65 * 1024 * 1024, `${" ".repeat(999)}\n`)]);
+    assert.match(await shell(Buffer.concat([long, Buffer.of(0xe9)])), /^Error: .*not UTF-8 text/);
+    assert.equal(await shell(Buffer.from(`${start}SELECT * FROM t;`)), "a\n1\n");
+  } finally {
+    await Deno.remove(file);
+  }
 });
 
 Deno.test("Ctrl-C stops the shell while it waits for standard input", async () => {

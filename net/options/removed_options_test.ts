@@ -6,7 +6,6 @@ import { REMOVED_OPTIONS } from "./removed_options.ts";
 
 Deno.test("a removed option fails as a flag, a variable and a config key", () => {
   for (const [name, { commands }] of REMOVED_OPTIONS) {
-    if (name.startsWith("mysql-")) continue;
     for (const command of commands) {
       const line = command === "init" ? "init dir" : command;
       const variable = environmentName(name);

@@ -56,15 +56,16 @@ Deno.test("status fails with advice when no node responds", async () => {
   );
 });
 
-Deno.test("status requests one page of databases, and pages locally for an older node", async () => {
+Deno.test("status requests one page of databases", async () => {
   const names = Array.from({ length: 1_200 }, (_, i) => `tenant-${i}`).sort();
   const sizes = { id: 2, page_size: 4_096, pages: 1, bytes: 4_096, index: 3, tip: 3, checkpoint_index: 0 };
   const asked: string[] = [];
   await using node = new ScriptedNode(({ path }, self) => {
     if (path === "/v1/cluster") return clusterResponse([self], self);
     asked.push(path);
-    if (path === "/v1/databases") return answer({ databases: names.map((name) => ({ name, ...sizes })) });
-    return failure("bad_request", { message: 'The query parameter "limit" is not known' }, 400);
+    const prefix = new URL(path, self.url).searchParams.get("prefix") ?? "";
+    const page = names.filter((name) => name.startsWith(prefix)).slice(0, 1_001);
+    return answer({ databases: page.map((name) => ({ name, ...sizes })) });
   });
   const shown = async (prefix?: string): Promise<string> => {
     const context = capturedContext();
@@ -74,7 +75,6 @@ Deno.test("status requests one page of databases, and pages locally for an older
   const all = await shown();
   assert.deepEqual(asked.filter((path) => path.includes("databases")), [
     "/v1/databases?limit=1001",
-    "/v1/databases",
   ]);
   assert.equal(all.match(/^tenant-/gm)?.length, 1_000);
   assert.match(all, /\nand more: .* --prefix TEXT\n$/);

@@ -205,6 +205,10 @@ Deno.test("KeyCache reports invalid role settings and responses", async () => {
   await assert.rejects(identity("/token"), isTransientFailure);
   aws.override = () => Response.redirect(`${aws.url}/elsewhere`);
   await assert.rejects(open(container).current(), /returned 302/);
+  aws.override = () => Response.json({ AccessKeyId: "alone" });
+  for (const cache of [open(container), open({}, "", true)]) {
+    await assert.rejects(cache.current(), { message: /lacks valid keys/, isTransient: false });
+  }
   aws.override = () => new Response("hidden");
   await assert.rejects(open(container).current(), /credentials: its output is not JSON$/);
   await assert.rejects(identity("/token"), ({ message }: Error) => !message.includes("hidden"));

@@ -2,7 +2,7 @@
  * The entry point of a process that gets temporary keys from one provider of the AWS SDK, and exits. It reads an
  * `SdkRequest` from standard input, and prints an `SdkResponse`.
  */
-import { getCACertificates, setDefaultCACertificates } from "node:tls";
+import tls from "node:tls";
 import {
   fromHttp,
   fromInstanceMetadata,
@@ -16,6 +16,10 @@ import type { SdkRequest, SdkResponse } from "./sdk_messages.ts";
 
 /** STS sends these codes with status 400, although a retry may succeed. */
 const RETRIED_CODES: ReadonlySet<string> = new Set(["Throttling", "IDPCommunicationError"]);
+/** Deno has these functions, but its type declarations lack one. */
+const { getCACertificates, setDefaultCACertificates } = tls as typeof tls & {
+  setDefaultCACertificates(certificates: readonly string[]): void;
+};
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** The fields in which the providers describe a failure. */
@@ -117,6 +121,9 @@ function failureOf(error: SdkError): SdkResponse {
     };
   }
   if (status >= 200) return { reason: "its output is not a response of STS", isTransient: false };
+  if (/^Invalid response|not of the required format/.test(error.message)) {
+    return { reason: "its output lacks valid keys", isTransient: false };
+  }
   const { message } = error.cause instanceof Error ? error.cause : error;
   return { reason: message, isTransient: true };
 }

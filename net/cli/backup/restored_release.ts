@@ -220,7 +220,13 @@ export async function restoreClusterRelease(
   if (defaults?.release || !isSince05((await client.cluster({ signal })).clusterId)) return;
   let release: StoredRelease = "unknown";
   for (const { name } of await client.databases({ signal })) {
-    if (release === "unknown" && (await tracesOf(name, { ...context, client })).marked) release = "0.4";
+    // A database that SQLite cannot read must not stop the restore.
+    const traces = await tracesOf(name, { ...context, client }).catch((error) => {
+      if (!isWalraftError(error) || error.retry !== "never") throw error;
+    });
+    if (!traces?.marked) continue;
+    release = "0.4";
+    break;
   }
   await store(client, "*", { release }, false, signal);
   context.output.stderr(

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { assertRejected, options } from "../../tests/support/parsed_line.ts";
 import { runCommand } from "../../tests/support/run_command.ts";
 import { answer, ScriptedNode } from "../../tests/support/scripted_node.ts";
+import { CERTS } from "./certs/certs.ts";
 import { COMMANDS } from "./commands.ts";
 import { LOAD } from "./load/load.ts";
 import { MOUNT } from "./mount/mount.ts";
@@ -31,6 +32,7 @@ Deno.test("a URL in the place of any argument is rejected with a pointer to --ur
 
 Deno.test("a path, and an argument of a mounted program, may contain a URL or a port", () => {
   assert.equal(options(LOAD, "load shop ./dump-10:30").file, "./dump-10:30");
+  options(CERTS, "certs dir:1 node");
   options(MOUNT, "mount data --replicate app.db=shop -- curl http://127.0.0.1:1");
 });
 

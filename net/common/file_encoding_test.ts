@@ -40,6 +40,7 @@ Deno.test("UTF-16 without a byte order mark is rejected, even if its bytes are v
       }
     }
   }
+  throws(() => decode(Uint8Array.fromHex("fffe000053000000")), /probably UTF-32; save it as UTF-8$/);
   equal(decode(Buffer.from("name\na\0b\n")), "name\na\0b\n");
 });
 

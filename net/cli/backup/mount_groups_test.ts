@@ -24,7 +24,8 @@ async function backUpAll(words: readonly string[], failsFirst = false) {
       return new Response(Deno.readFileSync(`${directory}/source`), { headers: { "walraft-index": "7" } });
     }
     if (/^\/v1\/databases(\?|$)/.test(path)) return answer({ databases: NAMES.map((name) => ({ name })) });
-    if (path !== "/v1/cluster") return failure("not_found", { unrecognized: "route" }, 404);
+    if (path.startsWith("/v1/fleet")) return answer({ fleet: null });
+    if (path !== "/v1/cluster") return failure("forbidden", {}, 403);
     if (failsFirst && starting.most === 0) return failure("internal", {}, 500);
     return answer({ ...await clusterResponse([first, second], first).json(), mounts: MOUNTS });
   };

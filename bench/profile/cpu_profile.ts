@@ -33,7 +33,7 @@ export type Stage = typeof STAGES[number];
 
 /** Maps source paths to stages. The first match wins. */
 const STAGE_OF_PATH: readonly (readonly [RegExp, Stage])[] = [
-  [/net\/server\/http\/(response_writer|response_encoding|connection_io)\.ts/, "answer"],
+  [/net\/server\/http\/(transport\/)?(response_writer|response_encoding|connection_io)\.ts/, "answer"],
   [/net\/server\/(http|api)\//, "parse"],
   [/core\/(log|codec)\/|core\/host\/deno_disk\.ts/, "log"],
   [/net\/peer\//, "network"],

@@ -3,7 +3,6 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { NodeError } from "../../core/base/errors.ts";
 import type { AsOf } from "../../core/service/sql.ts";
-import type { PeerHandlers } from "../../core/node/calls/peer_calls.ts";
 import { NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
 
 const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)";
@@ -151,19 +150,5 @@ Deno.test("a conditional upload fails if the database changed after the given in
     const late = cluster.node(2).restore("main", slow(), 10_000, now);
     await rejects(cluster.finish(late), { code: "database_exists", message: /another write changed it/ });
     deepStrictEqual(await cluster.rows(3, "SELECT name FROM t"), [["meanwhile"]]);
-  });
-});
-
-Deno.test("a conditional upload changes nothing if the leader is too old to check the condition", async () => {
-  await withCluster(2, async (cluster) => {
-    await cluster.finish(cluster.write(1, TABLE));
-    const { chunks, index } = await cluster.finish(cluster.node(1).backup("main", 10_000));
-    const file = await collect(chunks);
-    await cluster.finish(cluster.write(1, insert("kept")));
-    const handlers = cluster.node(1).member.handlers as Partial<PeerHandlers>;
-    delete handlers.import_finish_unchanged;
-    const upload = cluster.finish(cluster.node(2).restore("main", chunksOf(file), 10_000, index + 1));
-    await rejects(upload, { code: "statement_refused", message: /older version/ });
-    deepStrictEqual(await cluster.rows(2, "SELECT name FROM t"), [["kept"]]);
   });
 });

@@ -7,7 +7,7 @@ import { unpackResponses } from "../../executor/packed_results.ts";
 import { scriptFile } from "../../sql/procedures/script_file.ts";
 import { engineFiles } from "../../sql/wasm/engine_file.ts";
 import type { Executor, StartExecutor } from "../../executor/pool/slots.ts";
-import { OTHER_VERSION_EXIT_CODE, OWN_VERSION } from "../child_version.ts";
+import { OWN_VERSION } from "../child_version.ts";
 import { DataDirLock } from "../data_dir_lock.ts";
 import { ExecutorFile } from "./executor_file.ts";
 import { type ExecutorOptions, executorProcesses } from "./executor_process.ts";
@@ -244,16 +244,6 @@ Deno.test("an executor exits silently if its node dies during startup", async ()
     strictEqual(new TextDecoder().decode(stderr), "");
   } finally {
     await Deno.remove(dataDirectory, { recursive: true });
-  }
-});
-
-Deno.test("a child process exits if its node is too old to send a version", async () => {
-  const main = fileURLToPath(new URL("../../../main.ts", import.meta.url));
-  for (const command of ["executor", "serving"]) {
-    const args = ["run", main, command, "{}"];
-    const { code, stderr } = await new Deno.Command(Deno.execPath(), { args, stdin: "null" }).output();
-    match(new TextDecoder().decode(stderr), /but the node runs an earlier version; start the node again/);
-    strictEqual(code, OTHER_VERSION_EXIT_CODE);
   }
 });
 

@@ -10,6 +10,8 @@ import type { Versions } from "./release_node.ts";
 
 /** Shrinking takes far longer than finding a difference. */
 const SHRINKS_MAX = 3;
+/** Remove after 0.14: the `mysql` entry sets the `sqlite` dialect, under which 0.13.0 behaves differently. */
+const ENTRIES = ENTRY_NAMES.filter((name) => name !== "mysql");
 
 /**
  * Runs each script through one entry point, in turn.
@@ -21,7 +23,7 @@ export async function compareScripts(versions: Versions, seed: number, count: nu
   const random = new SeededRandom(seed);
   const differences: string[] = [];
   for (let i = 0; i < count; i++) {
-    const entry = ENTRY_NAMES[i % ENTRY_NAMES.length]!;
+    const entry = ENTRIES[i % ENTRIES.length]!;
     const verdictOf = async (script: Script): Promise<Verdict> => {
       if (statementsIn(script).length === 0) return "equal";
       const runs = await Promise.all([runScript(release, entry, script), runScript(present, entry, script)]);

@@ -115,9 +115,10 @@ export const DIFFERENCES: readonly Difference[] = [
     diverges: (step) => CREATES_TEMPORARY.test(step.sql) && usesOutlived(step),
   },
   // mysql.md: transaction control follows MySQL, which accepts more, commits before a schema change, and keeps
-  // temporary tables after ROLLBACK.
+  // temporary tables after ROLLBACK. Like MySQL, it rejects an unclosed comment and the drop of a referenced table.
   {
     entries: ["mysql"],
+    rejects: (_, message) => /^(Unterminated comment|Cannot drop table '\w+' referenced by)/.test(message),
     diverges: ({ sql, isInTransaction, temporaryNames }, error) =>
       (sql.startsWith("ROLLBACK") && temporaryNames.length > 0) ||
       (CONTROL.test(sql) && error !== "" && !sql.includes("\n")) ||

@@ -14,8 +14,7 @@ import type { Warning } from "../values/assignment.ts";
 
 /** @throws MysqlFailure if no client may log in */
 export async function requireConvertedCluster(settings: CompatibilitySettings): Promise<void> {
-  await settings.refresh();
-  if (!settings.isClusterOld) return;
+  if (!await settings.isClusterOldNow()) return;
   const message =
     "MySQL logins are disabled, because this cluster has the settings of a release before 0.5; " +
     "an administrator must run walraft compat --convert";

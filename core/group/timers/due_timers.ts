@@ -7,6 +7,7 @@ import { LimitedEvents } from "../../base/monitoring/limited_events.ts";
 import type { Clock, EventSink } from "../../base/ports.ts";
 import { AS_ROWS, isNothingSet, toRows } from "../../base/settings.ts";
 import { ACTIVE_CRON, CRON_SPAN } from "../../sql/procedures/built_in/cron_timers.ts";
+import { dueTimeOf } from "../../sql/procedures/built_in/former_due_time.ts";
 import { nextRunTime, TIMER_TABLE, type TimerRow } from "../../sql/procedures/built_in/timers.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
@@ -19,8 +20,16 @@ export interface DueTimersDeps {
 }
 
 const SELECT = `SELECT module, procedure, every_ms, moment, due_ms, error FROM ${TIMER_TABLE.name}`;
-const SELECT_CRON = `SELECT module, procedure, ${CRON_SPAN}, moment, due_ms, error FROM ${ACTIVE_CRON}`;
-type Selected = [string, string, Milliseconds, moment: number, dueMs: Milliseconds, error: string | null];
+const SELECT_CRON = `SELECT module, procedure, ${CRON_SPAN}, moment, due_ms, error,
+  cron, time_zone, scheduled_ms, ran_ms FROM ${ACTIVE_CRON}`;
+type Common = [string, string, Milliseconds, moment: number, dueMs: Milliseconds, error: string | null];
+type Selected = Common | [
+  ...Common,
+  cron: string,
+  zone: string,
+  scheduledMs: Milliseconds,
+  ranMs: Milliseconds | null,
+];
 type Timer = Omit<TimerRow, "ran_ms">;
 
 interface ReadTimers {
@@ -101,11 +110,7 @@ export class DueTimers {
         ...request,
         timeoutMs: LIMITS.requestMsDefault,
       });
-      const timers = toRows<Selected>(fields.bytes)
-        .map(([module, procedure, every_ms, moment, due_ms, error]) => (
-          { module, procedure, every_ms, moment, due_ms, error }
-        ));
-      return { timers, index };
+      return { timers: toRows<Selected>(fields.bytes).map(toTimer), index };
     } catch (error) {
       if (isNothingSet(error)) return NO_TIMERS;
       throw error;
@@ -161,6 +166,14 @@ export class DueTimers {
       false,
     );
   }
+}
+
+function toTimer(row: Selected): Timer {
+  const [module, procedure, every_ms, moment, due_ms, error] = row;
+  const timer = { module, procedure, every_ms, moment, due_ms, error };
+  if (row.length === 6) return timer;
+  const [cron, time_zone, scheduled_ms, ran_ms] = [row[6], row[7], row[8], row[9]];
+  return { ...timer, due_ms: dueTimeOf({ cron, time_zone, due_ms, scheduled_ms, ran_ms }) };
 }
 
 /** Whether the run was already claimed or the timer was removed. */

@@ -2,6 +2,7 @@ import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
+import { ZONE_DATA_VERSION } from "../../sql/everyday/zone_rules.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
 import type { Schedule } from "./due_timers.ts";
@@ -17,6 +18,8 @@ export interface ScheduledRun extends Schedule {
   readonly index: LogIndex;
 }
 
+const CRON_SUFFIX = `/cron/${ZONE_DATA_VERSION}`;
+
 const CREATE =
   `CREATE TABLE IF NOT EXISTS next_timers (database TEXT PRIMARY KEY, at_index INTEGER, due_ms INTEGER,
   every_ms INTEGER) STRICT, WITHOUT ROWID`;
@@ -24,7 +27,7 @@ const ADD =
   `INSERT OR REPLACE INTO next_timers SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)`;
 const REMOVE =
   `DELETE FROM next_timers WHERE database NOT IN (SELECT database FROM own_tables WHERE name = 'timers'
-  UNION ALL SELECT database || '/cron' FROM own_tables WHERE name = 'cron')`;
+  UNION ALL SELECT database || '${CRON_SUFFIX}' FROM own_tables WHERE name = 'cron')`;
 const SELECT = "SELECT database, at_index, due_ms, every_ms FROM next_timers";
 
 /**
@@ -44,11 +47,11 @@ const PAUSE_MS = 10_000;
 const BATCH_SIZE_MAX = 1_000;
 
 /**
- * Returns the key of a database's record. A database with cron timers has a different key, because a record
- * that an older leader wrote does not account for them.
+ * Returns the key of a database's record. With cron timers, the key names the time zone data, because a record from
+ * a leader with other data can be an hour off.
  */
 export function recordKey(database: string, hasCron: boolean): string {
-  return hasCron ? `${database}/cron` : database;
+  return hasCron ? database + CRON_SUFFIX : database;
 }
 
 /**

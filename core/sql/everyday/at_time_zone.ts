@@ -1,14 +1,11 @@
 // deno-lint-ignore-file walraft/pure-core -- `Date` only converts the given time here, and never reads the clock
-import { RecentMap } from "../../base/collections/recent_map.ts";
 import type { SqlValue } from "../values.ts";
+import { zoneRules } from "./zone_rules.ts";
 
 /** SQLite's text formats that include a date. Without an offset, the time is in UTC. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)? ?(Z|[+-]\d\d:\d\d)?)?$/;
-const OFFSET = /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?/;
 /** `Intl` accepts these abbreviations, but not with their usual meaning: it reads BST as the time in Bangladesh. */
 export const MISLEADING_ZONE: RegExp = /^(?:ACT|ART|AST|BST|ECT|MIT|NST|SST)$/i;
-/** A formatter is slow to create. There are about this many zones. */
-const FORMATS = new RecentMap<string, Intl.DateTimeFormat>(600);
 
 /** Returns the local time in a named zone, in the format of `datetime()`, with any fraction of a second. */
 export function atTimeZone(time: SqlValue, zone: SqlValue): string | null {
@@ -27,21 +24,10 @@ export function atTimeZone(time: SqlValue, zone: SqlValue): string | null {
   return new Date(ms + offsetMs(ms, String(zone))).toISOString().replace("T", " ").replace(".000Z", fraction);
 }
 
-function offsetMs(ms: number, zone: string): number {
-  const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(formatOf(zone).format(ms)) ?? [];
-  return (sign === "-" ? -1_000 : 1_000) * (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds));
-}
-
-function formatOf(timeZone: string): Intl.DateTimeFormat {
-  if (MISLEADING_ZONE.test(timeZone)) throw unknownZone(timeZone);
-  try {
-    const format = FORMATS.get(timeZone) ??
-      new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
-    FORMATS.set(timeZone, format);
-    return format;
-  } catch {
-    throw unknownZone(timeZone);
-  }
+function offsetMs(ms: number, name: string): number {
+  const zone = MISLEADING_ZONE.test(name) ? undefined : zoneRules(name);
+  if (zone === undefined) throw unknownZone(name);
+  return zone(ms).offsetMs;
 }
 
 function unknownZone(zone: string): Error {

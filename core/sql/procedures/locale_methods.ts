@@ -1,5 +1,7 @@
 /** QuickJS ignores the locale and options of `toLocale…` and `localeCompare`. These replacements use the host's `Intl`. */
 import { RecentMap } from "../../base/collections/recent_map.ts";
+import { runtimeOffsetMs } from "../everyday/runtime_offset.ts";
+import { zoneRules } from "../everyday/zone_rules.ts";
 import { ASCII_ORDER, letterRank } from "./letter_ranks.ts";
 
 /** Defaults that do not depend on the node's environment. */
@@ -125,8 +127,36 @@ function createFormatter(method: string, locales: string[], options: Options): F
     const { format } = new Intl.NumberFormat(locales, options);
     return (text) => format(method === "number" ? Number(text) : BigInt(text));
   }
-  const { format } = new Intl.DateTimeFormat(locales, withDateDefaults(method, options));
+  const format = dateFormatter(locales, withDateDefaults(method, options));
   return (ms) => ms === "NaN" ? "Invalid Date" : format(Number(ms));
+}
+
+/** Where the runtime's rules for the zone are outdated, formats the time with the right offset in place of the zone. */
+function dateFormatter(locales: string[], options: Options): (ms: number) => string {
+  const { format } = new Intl.DateTimeFormat(locales, options);
+  const name = String(options.timeZone);
+  const zone = zoneRules(name);
+  const byOffset = new Map<number, (ms: number) => string>();
+  return (ms) => {
+    const offsetMs = zone?.(ms).offsetMs;
+    if (offsetMs === undefined || offsetMs === runtimeOffsetMs(name, ms)) return format(ms);
+    // `Intl` takes whole minutes, but the local mean times of the past have seconds.
+    const minutes = Math.trunc(offsetMs / 60_000);
+    if (!byOffset.has(minutes)) {
+      byOffset.set(
+        minutes,
+        new Intl.DateTimeFormat(locales, { ...options, timeZone: offsetText(minutes) }).format,
+      );
+    }
+    return byOffset.get(minutes)!(ms + offsetMs % 60_000);
+  };
+}
+
+function offsetText(minutes: number): string {
+  const digits = [Math.abs(minutes) / 60, Math.abs(minutes) % 60].map((each) =>
+    String(Math.floor(each)).padStart(2, "0")
+  );
+  return (minutes < 0 ? "-" : "+") + digits.join(":");
 }
 
 const DATE_FIELDS = ["weekday", "year", "month", "day", "dateStyle"];

@@ -2,8 +2,10 @@ import { NodeError } from "../../../base/errors.ts";
 import type { Milliseconds } from "../../../base/ids.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { MISLEADING_ZONE } from "../../everyday/at_time_zone.ts";
+import { zoneRules } from "../../everyday/zone_rules.ts";
 import type { SystemTable, SystemTables } from "./built_in.ts";
 import { nextCronTime } from "./cron_times.ts";
+import { dueTimeOf } from "./former_due_time.ts";
 
 /** The timers that run on a cron schedule. */
 export const CRON_TABLE: SystemTable = {
@@ -39,14 +41,15 @@ export interface CronRow extends CronSchedule {
   readonly procedure: string;
   readonly moment: number;
   readonly due_ms: Milliseconds;
-  /** When `due_ms` was computed. */
+  /** The time after which `due_ms` was the first match. */
   readonly scheduled_ms: Milliseconds;
   readonly ran_ms: Milliseconds | null;
   readonly error: string | null;
 }
 
 export function listCronTimers(tables: SystemTables): readonly CronRow[] {
-  return tables.all(`SELECT * FROM ${ACTIVE_CRON} ORDER BY module, procedure`) as unknown as CronRow[];
+  const rows = tables.all(`SELECT * FROM ${ACTIVE_CRON} ORDER BY module, procedure`) as unknown as CronRow[];
+  return rows.map((row) => ({ ...row, due_ms: dueTimeOf(row) }));
 }
 
 /**
@@ -118,7 +121,8 @@ export function fireCronTimer(
   const { nowMs } = tables;
   // A clock that is slightly behind must not schedule the same time again. After a large correction, the due
   // time is meaningless.
-  const afterMs = timer.due_ms - nowMs > HOUR_MS ? nowMs : Math.max(nowMs, timer.due_ms);
+  const lastMs = dueTimeOf(timer);
+  const afterMs = lastMs - nowMs > HOUR_MS ? nowMs : Math.max(nowMs, lastMs);
   let dueMs = nowMs + HOUR_MS;
   try {
     dueMs = nextTime(timer, afterMs, `Cannot run ${module}.${procedure}: its timer`);
@@ -128,9 +132,10 @@ export function fireCronTimer(
     if (error === null) throw failure;
   }
   tables.run(
-    `UPDATE ${TABLE} SET moment = moment + 1, due_ms = ?1, scheduled_ms = ?2, ran_ms = ?2, error = ?3
-      WHERE module = ?4 AND procedure = ?5`,
+    `UPDATE ${TABLE} SET moment = moment + 1, due_ms = ?, scheduled_ms = ?, ran_ms = ?, error = ?
+      WHERE module = ? AND procedure = ?`,
     dueMs,
+    afterMs,
     nowMs,
     error,
     module,
@@ -150,7 +155,9 @@ function nextTime(
     throw new NodeError("bad_request", `${subject} needs a cron and a timeZone of at most ${max} characters`);
   }
   try {
-    return nextCronTime(cron, zone, afterMs);
+    const rules = zoneRules(zone);
+    if (rules === undefined) throw new Error(`the time zone ${JSON.stringify(zone)} is unknown`);
+    return nextCronTime(cron, rules, afterMs);
   } catch (cause) {
     const message =
       `${subject} cannot use the schedule ${JSON.stringify(cron)}: ${(cause as Error).message}. ` +

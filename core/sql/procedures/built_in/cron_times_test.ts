@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import { zoneRules } from "../../everyday/zone_rules.ts";
 import { nextCronTime } from "./cron_times.ts";
 
 /** Returns the next run times in UTC, without the year and the seconds. */
 function runs(expression: string, zone: string, after: string, count: number): string[] {
   let atMs = Date.parse(`${after}Z`);
   return Array.from({ length: count }, () => {
-    atMs = nextCronTime(expression, zone, atMs);
+    atMs = nextCronTime(expression, zoneRules(zone)!, atMs);
     return new Date(atMs).toISOString().slice(5, 16);
   });
 }
@@ -35,8 +36,11 @@ Deno.test("when clocks move forward, a fixed time runs after the gap, and a wild
     "03-29T00:30",
     "03-29T01:30",
   ]);
-  // In Nuuk, the gap lasts until the next day, so that day has no run.
-  assert.deepEqual(runs("30 23 * * *", "America/Nuuk", "2026-03-28T12:00", 1), ["03-30T00:30"]);
+  // In Nuuk, the gap lasts until the next day.
+  assert.deepEqual(runs("30 23 * * *", "America/Nuuk", "2026-03-28T12:00", 2), [
+    "03-29T01:00",
+    "03-30T00:30",
+  ]);
   // Santiago skips midnight.
   assert.deepEqual(runs("@daily", "America/Santiago", "2026-09-05T12:00", 2), ["09-06T04:00", "09-07T03:00"]);
 });
@@ -57,4 +61,14 @@ Deno.test("when clocks move back, a fixed time runs once, and a wildcard runs in
     "10-25T01:30",
     "10-25T02:30",
   ]);
+});
+
+Deno.test("nextCronTime() has the rules of 2026, and fails if every match is in a gap", () => {
+  assert.deepEqual(runs("0 9 * * *", "America/Vancouver", "2026-10-31T00:00", 3), [
+    "10-31T16:00",
+    "11-01T16:00",
+    "11-02T16:00",
+  ]);
+  assert.throws(() => runs("*/5 2 * 3 SUN#2", "America/New_York", "2026-01-01T00:00", 1), /no future date/);
+  assert.throws(() => runs("0 0 31 2 *", "UTC", "2026-01-01T00:00", 1), /no future date/);
 });

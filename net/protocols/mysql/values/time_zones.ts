@@ -1,5 +1,5 @@
 /** Converts datetimes between time zones. A zone is an offset such as `+02:00`, or a name such as `Europe/Paris`. */
-import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
+import { zoneRules } from "../../../../core/sql/everyday/zone_rules.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { textOf } from "../functions/arguments.ts";
 import { dateTimeAt, DAY_SECONDS, inUtc, realDateTime, secondsOf } from "../functions/date_times.ts";
@@ -29,25 +29,11 @@ function instantOf(local: number, zone: string): number {
   return local - (offsets.find((offset) => offsetOf(zone, local - offset) === offset) ?? offsets[0]!);
 }
 
-/** The cache size limit. There are about 600 time zone names. */
-const ZONES_MAX = 1_000;
-const zones = new RecentMap<string, Intl.DateTimeFormat>(ZONES_MAX);
-
 /** Returns the zone's UTC offset in seconds at `instant`, or undefined for an unknown zone. */
 export function offsetOf(zone: string, instant: number): number | undefined {
   if (/^(?:SYSTEM|UTC|GMT)$/i.test(zone)) return 0;
   const [, sign, hours, minutes] = OFFSET.exec(zone) ?? [];
   if (hours !== undefined) return (sign === "-" ? -1 : 1) * (Number(hours) * 3_600 + Number(minutes) * 60);
-  try {
-    let format = zones.get(zone);
-    if (format === undefined) {
-      format = new Intl.DateTimeFormat("en-US", { timeZone: zone, timeZoneName: "longOffset" });
-      zones.set(zone, format);
-    }
-    const name = format.formatToParts(instant * 1_000).find(({ type }) => type === "timeZoneName")?.value ??
-      "";
-    return name === "GMT" ? 0 : offsetOf(name.replace("GMT", ""), instant);
-  } catch {
-    return undefined;
-  }
+  const period = zoneRules(zone)?.(instant * 1_000);
+  return period && period.offsetMs / 1_000;
 }

@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { mayWritePartially } from "../../sql_text/partial_writes.ts";
+import { isOneRowInsert } from "../../sql_text/partial_writes.ts";
 import { SqlSession } from "../sql_session.ts";
 
 const SCHEMA = [
@@ -25,7 +25,9 @@ const STATE = `SELECT * FROM (${
 }
   UNION ALL SELECT id, n FROM typed UNION ALL SELECT id, n FROM plain)`;
 
-/** Each case has the statements that prepare it in the transaction, and one that fails after its first row. */
+const REASONS = /datatype|cannot store|overflow|malformed|not numeric|BLOB|ntile|fts5: syntax/;
+
+/** Each case has the statements that prepare it, and one that fails after its first row. */
 const FAILURES = [
   ["UPDATE typed SET n = n * 1.5"],
   ["UPDATE typed SET n = n * 1.5 RETURNING n"],
@@ -39,6 +41,20 @@ const FAILURES = [
   ["INSERT INTO sums SELECT sum(n) FROM source GROUP BY kind"],
   ["INSERT OR IGNORE INTO plain (n) SELECT value FROM source, json_each(list)"],
   ["UPDATE plain SET n = (SELECT count(*) FROM JSON_TREE(plain.n))"],
+  ["UPDATE source SET n = (SELECT median(n) FROM plain WHERE id = kind)"],
+  ["INSERT INTO sums SELECT json_group_array(iif(id = 2, x'ff01', 1)) FROM plain GROUP BY id"],
+  ["UPDATE plain SET n = iif(id = 1, 9, (SELECT 1 FROM source LIMIT 1 OFFSET 1.5))"],
+  ["INSERT INTO sums SELECT (SELECT ntile(2 - id) OVER () FROM source) FROM plain"],
+  ["INSERT OR FAIL INTO typed (n) VALUES (1), ('x')"],
+  ["UPDATE OR FAIL typed SET n = n * 1.5"],
+  [
+    "CREATE TRIGGER summary AFTER INSERT ON sums BEGIN UPDATE source SET n = (SELECT median(n) FROM plain); END",
+    "INSERT INTO sums VALUES (1)",
+  ],
+  [
+    "CREATE VIRTUAL TABLE note USING fts5 (body)",
+    "UPDATE source SET n = (SELECT count(*) FROM note(iif(kind = 1, 'c', 'c++')))",
+  ],
   [
     "CREATE VIEW counts AS SELECT id, (SELECT count(*) FROM json_each(n)) AS n FROM plain",
     "UPDATE source SET n = (SELECT n + 7 FROM counts WHERE id = kind)",
@@ -48,11 +64,11 @@ const FAILURES = [
 Deno.test("a failed statement in a transaction changes nothing, even if SQLite expected no error", async () => {
   for (const statements of FAILURES) {
     const database = await SqlDatabase.open();
-    database.batch(SCHEMA);
+    database.batch([...SCHEMA, ...statements.slice(0, -1)]);
     const state = async () => [await database.rows(STATE), await database.rows("SELECT n FROM source")];
     const before = await state();
-    database.inside("UPDATE source SET n = n", ...statements.slice(0, -1));
-    throws(() => database.inside(statements.at(-1)!), /datatype|cannot store|overflow|malformed/);
+    database.inside("UPDATE source SET n = n");
+    throws(() => database.inside(statements.at(-1)!), REASONS);
     database.commitTransaction();
     deepEqual(await state(), before, statements.at(-1));
   }
@@ -79,12 +95,12 @@ Deno.test("a STRICT table is protected from its creation, and again after its dr
 Deno.test("FAIL keeps the earlier rows of a STRICT table, as in SQLite", async () => {
   const database = await SqlDatabase.open();
   database.batch([
-    "CREATE TABLE t (n INTEGER) STRICT",
+    "CREATE TABLE t (n INTEGER CHECK (n <> 4)) STRICT",
     "CREATE TABLE u (n INTEGER UNIQUE ON CONFLICT FAIL) STRICT",
   ]);
   const failures = [
-    "INSERT OR FAIL INTO t VALUES (2), (3), ('x')",
-    "UPDATE /**/ or fail t SET n = n * 1.5",
+    "INSERT OR FAIL INTO t VALUES (2), (3), (4)",
+    "UPDATE OR FAIL t SET n = n + 1",
     "INSERT INTO u VALUES (1), (1)",
   ];
   for (const sql of failures) throws(() => database.inside(sql));
@@ -153,18 +169,32 @@ Deno.test("a failed statement that also writes to a full-text index changes noth
   }
 });
 
-Deno.test("ordinary statements and tables need no savepoint", () => {
-  const ordinary = [
-    "CREATE TABLE district (strict, sum, note DEFAULT 'strict') -- STRICT",
-    "INSERT INTO t (a, b) VALUES (?, (1)) ON CONFLICT (a) DO UPDATE SET a = 1, b = 2",
-    "REPLACE INTO t VALUES (1, 'select')",
-    "INSERT INTO t VALUES (1, 'ignore'), (2, 'json_each ')",
-    "UPDATE t SET sum = (SELECT max(checksum) FROM u)",
-  ];
-  for (const sql of ordinary) equal(mayWritePartially(sql), false, sql);
+Deno.test("a row that exceeds the size limit does not remove the row that it would replace", async () => {
+  for (const [clause, verb] of [["ON CONFLICT REPLACE", "INSERT"], ["", "REPLACE"]]) {
+    const database = await SqlDatabase.open({ limits: { valueBytesMax: 1_000 } });
+    database.batch([`CREATE TABLE t (k UNIQUE ${clause}, a, b)`, "INSERT INTO t VALUES (1, 2, 3)"]);
+    const large = `'${"x".repeat(600)}'`;
+    throws(() => database.inside(`${verb} INTO t VALUES (1, ${large}, ${large})`), /too big/);
+    database.commitTransaction();
+    deepEqual(await database.rows("SELECT * FROM t"), [[1, 2, 3]]);
+  }
 });
 
-Deno.test("only a write to a STRICT table runs internal statements", async () => {
+Deno.test("isOneRowInsert() accepts only a statement that it has read completely", () => {
+  const accepted = ["INSERT INTO main.t (a, b) VALUES (?, (1));", "insert or ignore into t values ('), (')"];
+  for (const sql of accepted) equal(isOneRowInsert(sql), true, sql);
+  const rejected = [
+    "INSERT INTO t VALUES (1), (2)",
+    "INSERT INTO t VALUES (1) UNION ALL SELECT 2",
+    "INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 1",
+    "INSERT INTO t (a) SELECT (1)",
+    "INSERT OR REPLACE INTO t VALUES (1)",
+    "UPDATE t SET a = 1",
+  ];
+  for (const sql of rejected) equal(isOneRowInsert(sql), false, sql);
+});
+
+Deno.test("a one-row insert runs no internal statements", async () => {
   const database = await SqlDatabase.open();
   database.batch(SCHEMA);
   const { internal } = SqlSession.prototype;
@@ -174,10 +204,10 @@ Deno.test("only a write to a STRICT table runs internal statements", async () =>
     count++;
     return internal.apply(this, given) as never;
   };
-  const counts = ["plain", "plain", "typed"].map((table) => {
+  const counts = ["plain", "typed", "lenient", "copied"].map((table) => {
     count = 0;
-    database.inside(`UPDATE ${table} SET n = 1`);
+    database.inside(`INSERT INTO ${table} (rowid) VALUES (9)`);
     return count;
   });
-  deepEqual(counts.slice(1), [0, 2]);
+  deepEqual(counts.slice(1), [0, 2, 2]);
 });

@@ -1,6 +1,6 @@
 import { type ErrorDetails, NodeError } from "../../../../core/base/errors.ts";
 import { callsOneOf, COUNTS_CHANGES, keywordOf } from "../../../../core/sql_text/statements.ts";
-import { mayWritePartially, needsUndo } from "../../../../core/sql_text/partial_writes.ts";
+import { isOneRowInsert, needsUndo } from "../../../../core/sql_text/partial_writes.ts";
 import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
@@ -187,7 +187,7 @@ export class LocalSqlite {
     };
     const keyword = keywordOf(sql);
     const rows = this.isInTransaction && COUNTS_CHANGES.test(keyword) && this.#allowsSavepoint(text)
-      ? this.#undoingFailure(sql, step)
+      ? this.#undoingFailure(step)
       : step();
     const after = this.#counters();
     const changes = COUNTS_CHANGES.test(keyword) && after.total > before.total ? Number(after.changes) : 0;
@@ -210,7 +210,7 @@ export class LocalSqlite {
   #allowsSavepoint(sql: string): boolean {
     if (rowsOf(this.#db, VIRTUAL_TABLE).length === 0) return true;
     const schema = rowsOf(this.#db, SCHEMA).map(([text]) => String(text));
-    if (![sql, ...schema].some(mayWritePartially)) return false;
+    if (isOneRowInsert(sql) && !schema.some((text) => /trigger|replace/i.test(text))) return false;
     // EXPLAIN resets `changes()`, which a trigger may call. At a savepoint, FTS3 and FTS4 reset `last_insert_rowid()`.
     if (schema.some((text) => callsChanges(text) || /^fts[34]$/.test(virtualTableOf(text)?.module ?? ""))) {
       return false;
@@ -219,13 +219,13 @@ export class LocalSqlite {
   }
 
   /** Runs a write in a savepoint, because SQLite does not undo it after every error. */
-  #undoingFailure<Result>(sql: string, step: () => Result): Result {
+  #undoingFailure<Result>(step: () => Result): Result {
     this.#db.exec("SAVEPOINT _walraft_statement");
     try {
       return step();
     } catch (error) {
       const { errcode = 0 } = error as { errcode?: number };
-      if (this.isInTransaction && needsUndo(sql, errcode)) this.#db.exec("ROLLBACK TO _walraft_statement");
+      if (this.isInTransaction && needsUndo(errcode)) this.#db.exec("ROLLBACK TO _walraft_statement");
       throw error;
     } finally {
       if (this.isInTransaction) this.#db.exec("RELEASE _walraft_statement");

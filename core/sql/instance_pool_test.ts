@@ -289,10 +289,10 @@ class Tenant {
     if (choice < 70) return this.#write(random);
     if (choice < 76 && this.canTrap) {
       const sql = "SELECT * FROM v5";
-      if (random.chance(0.5)) await assert.rejects(database.rows(sql), { code: "engine_failed" });
+      if (random.chance(0.5)) await assert.rejects(database.rows(sql), { code: "sql_error" });
       else {
         const run = () => pending === undefined ? database.execute(sql) : inTransaction(database, sql);
-        assert.equal(codeOf(run), "engine_failed");
+        assert.equal(codeOf(run), "sql_error");
         await this.#reopen();
       }
       return "trap";

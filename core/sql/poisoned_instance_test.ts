@@ -47,7 +47,7 @@ Deno.test("a writer that overflows its stack mid-batch delivers no pages, and a 
   assert.deepEqual(batch.pages, []);
   assert.deepEqual(
     batch.results.map((result) => result.ok ? "ok" : result.error.code),
-    Array(3).fill("engine_failed"),
+    ["engine_failed", "sql_error", "engine_failed"],
   );
 
   await database.reopenWriter();
@@ -72,7 +72,7 @@ Deno.test("a stack overflow kills one reader but not another on the same source 
   const database = await SqlDatabase.open({ limits: UNCHECKED, engine: "wa-sqlite" });
   database.execute("CREATE TABLE t(a)");
   const [reader, other] = [await database.openReader(), await database.openReader()];
-  assert.equal(errorOf(() => queryJson(reader, POISON, [], 1)).code, "engine_failed");
+  assert.equal(errorOf(() => queryJson(reader, POISON, [], 1)).code, "sql_error");
   assert.equal(reader.isDead, true);
   assert.throws(() => queryJson(reader, "SELECT 1", [], 1), /dead/);
   assert.deepEqual(queryJson(other, "SELECT count(*) FROM t", [], 1).rows, [[0]]);
@@ -89,8 +89,15 @@ Deno.test("an expression made too deep by nested views kills only its own instan
   database.batch(levels);
   const reader = await database.openReader();
   const error = errorOf(() => queryJson(reader, "SELECT * FROM v5", [], database.pages.tip));
-  assert.equal(error.code, "engine_failed");
+  assert.equal(error.code, "sql_error");
   assert.equal(database.execute("INSERT INTO t VALUES (1)").changes, 1);
+});
+
+Deno.test("a chain of common table expressions that overflows the stack is reported as too deep", async () => {
+  const steps = Array.from({ length: 10_000 }, (_, step) => `c${step + 1} AS (SELECT a FROM c${step})`);
+  const chain = `WITH c0 AS (SELECT 1 AS a), ${steps} SELECT * FROM c${steps.length}`;
+  const database = await SqlDatabase.open();
+  await assert.rejects(database.rows(chain), { code: "sql_error", message: /nested too deeply/ });
 });
 
 Deno.test("every kind of deep nesting causes an error without killing the instance", async () => {

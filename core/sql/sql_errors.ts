@@ -112,6 +112,14 @@ export function needsNewConnection({ message, details }: NodeError): boolean {
     /malformed database schema .* unsafe use of/s.test(message);
 }
 
+export function nestedTooDeeply(): NodeError {
+  return new NodeError(
+    "sql_error",
+    "Cannot run the statement: it is nested too deeply to compile; reduce the depth of its common table " +
+      "expressions, views or triggers. Any open transaction was rolled back",
+  );
+}
+
 export function readOnlyError(): NodeError {
   return new NodeError("read_only", "Cannot run the statement as a query: it writes; use execute or batch");
 }

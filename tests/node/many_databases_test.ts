@@ -128,7 +128,7 @@ Deno.test("a statement that crashes SQLite causes no error in other databases (p
   const transaction = await cluster.finish(cluster.node(1).beginTransaction("main", begin));
   const format = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
   await cluster.finish(transaction.run({ sql: "INSERT INTO t VALUES (1)", parameters: [] }, format));
-  const crashed = { code: "engine_failed" };
+  const crashed = { code: "sql_error", message: /nested too deeply/ };
   for (let i = 0; i < 2; i++) {
     await Promise.all([
       rejects(cluster.execute("INSERT INTO t SELECT a FROM v5", "deep"), crashed),
@@ -155,7 +155,7 @@ Deno.test("when a write crashes SQLite, the other writes of its batch succeed ex
   await cluster.finish(Promise.all([
     cluster.write(1, "INSERT INTO t VALUES (1)"),
     cluster.write(1, "INSERT INTO t VALUES (2)"),
-    rejects(cluster.write(1, "SELECT a FROM v19"), { code: "engine_failed" }),
+    rejects(cluster.write(1, "SELECT a FROM v19"), { code: "sql_error" }),
     cluster.write(1, "INSERT INTO t VALUES (3)"),
   ]));
   deepStrictEqual(await cluster.rows(1, "SELECT a FROM t ORDER BY a"), [[1], [2], [3]]);

@@ -329,9 +329,9 @@ Deno.test("a session crash ends the transaction, and the next write gets a new s
       );
     }
     const failed = await run(cluster, transaction, "SELECT a FROM v19").then(() => "ok", ({ code }) => code);
-    strictEqual(failed, "engine_failed");
+    strictEqual(failed, "sql_error");
     strictEqual(transaction.isOpen, false);
-    await rejects(transaction.commit(1_000), { code: "engine_failed" });
+    await rejects(transaction.commit(1_000), { code: "sql_error" });
     await cluster.finish(cluster.write(1, insert("after")));
     await assertNames(cluster, ["after"]);
   });

@@ -24,6 +24,22 @@ Deno.test("load warns about each table and view that needs an unknown function o
   await node.db.execute("DROP TABLE checked");
 });
 
+Deno.test("load warns about a table whose name a full-text index reserves", async () => {
+  await using node = new ScriptNode(await WireNode.start());
+  const path = `${node.directory}/a.db`;
+  const file = new DatabaseSync(path);
+  file.exec(
+    `CREATE TABLE Post_Content (body); CREATE VIRTUAL TABLE post USING fts5 (body, content = post_content);
+    CREATE TABLE tag_content (body); CREATE VIRTUAL TABLE tag USING fts5 (body, content = '');
+    CREATE TABLE source (body); CREATE VIRTUAL TABLE external USING fts5 (body, content = source);
+    CREATE VIRTUAL TABLE ordinary USING fts5 (body)`,
+  );
+  file.close();
+  const { err } = await runCommand("load", "--url", node.url, "main", path);
+  deepStrictEqual(err.match(/\w+(?= is read-only)/g)?.sort(), ["Post_Content", "tag_content"], err);
+  await rejects(node.db.execute("INSERT INTO post_content VALUES ('a')"), /may not be modified/);
+});
+
 Deno.test("a dump keeps the header fields, and SQLite can load it although the database had jobs", async () => {
   await using node = new ScriptNode(await WireNode.start());
   await node.db.batch(["CREATE TABLE t (a)", "PRAGMA user_version = 7", "PRAGMA application_id = -8"]);

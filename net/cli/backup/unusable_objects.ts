@@ -1,5 +1,6 @@
 /** Finds the tables and views of a loaded database that have reserved names, or need another program's functions or collations. */
 import { messageOf } from "../../../core/base/thrown.ts";
+import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import type { CommandContext } from "../command.ts";
@@ -14,6 +15,10 @@ const WITH_EXPRESSIONS = `SELECT DISTINCT tbl_name AS name FROM sqlite_schema WH
 /** An older backup may have walraft's own table `walraft_idempotency`. */
 const RESERVED = `SELECT name FROM sqlite_schema
   WHERE name LIKE 'walraft\\_%' ESCAPE '\\' AND tbl_name <> 'walraft_idempotency' LIMIT ${OBJECTS_MAX}`;
+/** SQLite protects these tables by their name, even if the index has `content = …` and so did not create them. */
+const CONTENT_TABLES = `SELECT t.name, v.sql FROM pragma_table_list AS t
+  JOIN sqlite_schema AS v ON t.name = v.name || '_content' COLLATE NOCASE
+  WHERE t.type = 'shadow' AND v.type = 'table' LIMIT ${OBJECTS_MAX}`;
 const UNAVAILABLE = /(?:(?:unknown|no such) (?:function|collation sequence):|unsafe use of) [^\s;]+/;
 
 /** Prints a warning for each such object. It never throws, because the load has already succeeded. */
@@ -23,6 +28,19 @@ export async function warnOfUnusableObjects(db: Database, { output, signal }: Co
     for (const { name } of (await db.query<{ name: string }>(RESERVED, [], { signal })).rows) {
       warn(
         `the name ${name} is reserved, so SQL exports will omit that object; rename it and load the file again`,
+      );
+    }
+    for (
+      const { name, sql } of (await db.query<{ name: string; sql: string }>(CONTENT_TABLES, [], { signal }))
+        .rows
+    ) {
+      const index = virtualTableOf(sql);
+      if (index?.options.has("content") !== true || index.options.get("contentless_unindexed") === "1") {
+        continue;
+      }
+      warn(
+        `the table ${name} is read-only, because the full-text index ${index.name} reserves that name; ` +
+          "rename the table, recreate the index if it reads that table, and load the file again",
       );
     }
     const { rows } = await db.query<{ name: string }>(WITH_EXPRESSIONS, [], { signal });

@@ -66,6 +66,7 @@ export class WriterFixture {
     commits: this.commits,
     events: { event: () => {} },
     largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
+    formats: { isEveryNodeUpgraded: true },
     systemTables: {
       rejection: () => undefined,
       add: () => Promise.resolve(),

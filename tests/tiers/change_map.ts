@@ -44,7 +44,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
     cluster/procedures`,
   "core/sql/rebuilds/": "clients/migrations clients/rebuilds cluster/scripts",
   "core/sql/recording/": "core/group/live/ cluster/live_queries",
-  "core/sql/vectors/": "clients/vectors",
+  "core/sql/vectors/": "clients/vectors cluster/newest_sqlite",
   "core/sql/writer/": "core/sql/ core/node/ node/ cluster/large_transactions cluster/scripts",
   "core/sql_text/": "core/sql/ net/server/sessions/ scripts/",
 

@@ -51,6 +51,12 @@ export class FormatGate {
     return this.#deps.formatRecord.formatVersion >= DIRECTORY_VERSIONS.max;
   }
 
+  /** Whether every node last ran this release. Unlike `open`, it leaves the upgrade reversible. */
+  get isEveryNodeUpgraded(): boolean {
+    const { peerVersions } = this.#deps.formatRecord;
+    return this.#isRaised || this.#others.every((id) => peerVersions[id] === PEER_VERSIONS.max);
+  }
+
   setOthers(ids: readonly NodeId[]): void {
     this.#others = ids;
     for (const id of this.#connections.keys()) if (!ids.includes(id)) this.#connections.delete(id);

@@ -4,16 +4,27 @@ import { ELEMENT_BYTES, NUMBER_LENGTH_MAX, VectorError } from "./vector_values.t
 
 const PREFIX = "vector index(insert): ";
 
-/** The built-in function that `REPORT_REJECTION` replaces. SQLite's version logs a message and returns NULL. */
-export const REPORT_NAME = "sqlite_log";
+/** Passes a message to `instr`, which returns NULL in stock SQLite. A node's version raises the message. */
+export const REPORTING_CHECK = `instr(NULL, printf('${PREFIX}`;
 
-/** Turns a vector index's message into the statement's error. */
+/** Indexes of 0.13.0 and earlier may call this function instead. SQLite 3.54 and later cannot open a schema that does. */
+export const FORMER_REPORT_NAME = "sqlite_log";
+export const FORMER_CHECK = `${FORMER_REPORT_NAME}(1, printf('${PREFIX}`;
+/** A condition that selects those indexes from `sqlite_schema`. */
+export const WITH_FORMER_CHECK = `type = 'index' AND instr(sql, '${FORMER_CHECK.replace("'", "''")}')`;
+
+/** Whether the second argument of either function is a vector index's message. */
+export function isRejection(message: unknown): message is string {
+  return typeof message === "string" && message.startsWith(PREFIX);
+}
+
+/** Replaces `sqlite_log`, and turns a vector index's message into the statement's error. */
 export const REPORT_REJECTION: AddedFunction = {
   isDeterministic: true,
   place: "executor",
   argumentCount: 2,
   run([, message]) {
-    if (typeof message === "string" && message.startsWith(PREFIX)) throw new VectorError(message);
+    if (isRejection(message)) throw new VectorError(message);
     return null;
   },
 };
@@ -22,13 +33,13 @@ export const REPORT_REJECTION: AddedFunction = {
  * Returns an expression that fails for an invalid vector in a row that meets `condition`, and is NULL otherwise.
  *
  * An index cannot use RAISE, and SQLite 3.40 rejects JSON functions in an untrusted schema. The expression
- * therefore logs its message and then causes an integer overflow, which is the error that stock SQLite reports.
+ * therefore reports its message and then causes an integer overflow, which is the error that stock SQLite reports.
  */
 export function vectorCheck(column: string, dimensions: number, condition: string): string {
   const length = `CASE typeof(${column}) WHEN 'blob' THEN length(${column}) / ${ELEMENT_BYTES}.0 ` +
     `ELSE length(${column}) - length(replace(${column}, ',', '')) + 1 END`;
   const fail = (format: string, value: string): string =>
-    `abs(coalesce(${REPORT_NAME}(1, printf('${PREFIX}${format}', ${value})), 1 << 63))`;
+    `abs(coalesce(${REPORTING_CHECK}${format}', ${value})), 1 << 63))`;
   const wrongLength = fail(`dimensions are different: %g != ${dimensions}`, length);
   const wrongText = fail("invalid vector %!.60Q, expected numbers in brackets such as [1,2.5]", column);
   return `CASE WHEN (${condition}) THEN CASE WHEN ${length} <> ${dimensions} THEN ${wrongLength} ` +

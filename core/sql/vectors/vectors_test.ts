@@ -260,9 +260,9 @@ Deno.test("an index created by 0.4.0 still works, and a search names its invalid
   );
 });
 
-Deno.test("a new vector index matches v1/vector_index.sql", async () => {
+Deno.test("a new vector index matches v18/vector_index.sql", async () => {
   const golden = await Deno.readTextFile(
-    new URL("../../../tests/formats/v1/vector_index.sql", import.meta.url),
+    new URL("../../../tests/formats/v18/vector_index.sql", import.meta.url),
   );
   const database = await openDocs();
   deepStrictEqual(await database.rows("SELECT sql FROM sqlite_schema WHERE name = 'near'"), [[

@@ -1,4 +1,6 @@
 import { StorageClass } from "../engine.ts";
+import { isRejection } from "../vectors/vector_check.ts";
+import { giveError, valueAt } from "./added_function.ts";
 import { findBytes } from "./find_bytes.ts";
 import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts";
 
@@ -7,6 +9,8 @@ import type { ModuleSource, SqlFunction, SqliteModule } from "./sqlite_module.ts
  * the linear-time one and takes at most 0.1 ms.
  */
 const COMPARISONS_MAX = 65_536;
+/** A vector index's message quotes at most 60 characters, so a longer pattern need not be decoded. */
+const REJECTION_BYTES_MAX = 1_024;
 
 /**
  * A linear-time replacement for SQLite's `instr`. The built-in function compares the whole pattern at each
@@ -19,6 +23,9 @@ export function linearInstr(instance: ModuleSource): SqlFunction {
     const text = module.HEAP32[values >> 2]!;
     const pattern = module.HEAP32[(values >> 2) + 1]!;
     const types = [module._sqlite3_value_type(text), module._sqlite3_value_type(pattern)];
+    if (types[0] === StorageClass.null && types[1] === StorageClass.text) {
+      return raiseRejection(module, context, pattern);
+    }
     if (types.includes(StorageClass.null)) return;
     const blobs = types.filter((type) => type === StorageClass.blob).length;
     if (blobs !== 1) return module._sqlite3_result_int(context, position(module, text, pattern, blobs === 0));
@@ -30,6 +37,13 @@ export function linearInstr(instance: ModuleSource): SqlFunction {
     for (const copy of copies) module._sqlite3_value_free(copy);
   };
   return { name: "instr", argumentCount: 2, isDeterministic: true, run };
+}
+
+/** See `REPORTING_CHECK`. */
+function raiseRejection(module: SqliteModule, context: number, pattern: number): void {
+  if (module._sqlite3_value_bytes(pattern) > REJECTION_BYTES_MAX) return;
+  const message = valueAt(module, pattern);
+  if (isRejection(message)) giveError(module, context, message);
 }
 
 /**

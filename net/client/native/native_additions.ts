@@ -8,13 +8,19 @@ import {
 } from "../../../core/sql/everyday/schema_calls.ts";
 import { FIND_KEYS } from "../../../core/sql/vectors/correlated_search.ts";
 import { IndexSearches } from "../../../core/sql/vectors/index_searches.ts";
-import { REPORT_NAME, REPORT_REJECTION } from "../../../core/sql/vectors/vector_check.ts";
+import {
+  FORMER_REPORT_NAME,
+  isRejection,
+  REPORT_REJECTION,
+  REPORTING_CHECK,
+} from "../../../core/sql/vectors/vector_check.ts";
 import { VECTOR_FUNCTIONS } from "../../../core/sql/vectors/vector_functions.ts";
 import { compileTranslation, rejectStoredVectorCall } from "../../../core/sql/vectors/vector_sql.ts";
 import {
   differentLengths,
   toVector,
   VECTOR_BYTES_MAX,
+  VectorError,
   type VectorMetric,
 } from "../../../core/sql/vectors/vector_values.ts";
 import { kernelFor } from "../../../core/sql/wasm/vector_kernel.ts";
@@ -37,7 +43,7 @@ export class NativeAdditions {
     const builtIn = new Set(rowsOf(db, "PRAGMA function_list").map(([name]) => name));
     for (const [name, compute] of MATH_FUNCTIONS) if (!builtIn.has(name)) db.function(name, PURE, compute);
     for (const name of PERCENTILE_FUNCTIONS) if (!builtIn.has(name)) this.#addPercentile(name);
-    this.#addFunction(REPORT_NAME, REPORT_REJECTION, false);
+    this.#addFunction(FORMER_REPORT_NAME, REPORT_REJECTION, false);
     this.#addFunction(FIND_KEYS, this.#searches.functionNamed(FIND_KEYS)!);
     for (const [name, added] of [...VECTOR_FUNCTIONS, ...functions]) {
       if ("metric" in added) this.#addDistance(name, added.metric);
@@ -68,7 +74,7 @@ export class NativeAdditions {
       return work(sql);
     } catch (error) {
       if (this.#failure !== undefined || !(error instanceof Error)) throw this.#failure ?? error;
-      if (this.#addMissing(error)) return this.#attempt(sql, work);
+      if (this.#addMissing(error) || this.#replaceInstr(error, sql)) return this.#attempt(sql, work);
       throw Object.assign(error, { message: withSchemaAdvice(error.message) });
     }
   }
@@ -88,6 +94,24 @@ export class NativeAdditions {
     if (rejection !== undefined) throw new Error(rejection);
     this.#addedNames.add(name);
     this.#addFunction(name, added);
+    return true;
+  }
+
+  /**
+   * Makes `instr` raise a vector index's message, as on a node. The replacement is slow, so it is added only after an
+   * index may have rejected a statement, which SQLite has then undone.
+   */
+  #replaceInstr({ message }: Error, sql: string): boolean {
+    if (!message.includes("integer overflow") || this.#addedNames.has("instr")) return false;
+    const definitions = rowsOf(this.#db, "SELECT sql FROM sqlite_schema WHERE type = 'index'").flat();
+    if (![sql, ...definitions].some((text) => String(text).includes(REPORTING_CHECK))) return false;
+    this.#addedNames.add("instr");
+    const stock = new (this.#db.constructor as new (path: string) => Sqlite)(":memory:");
+    this.#db.function("instr", PURE, (text, pattern) =>
+      this.#guard(() => {
+        if (text === null && isRejection(pattern)) throw new VectorError(pattern);
+        return rowsOf(stock, "SELECT instr(?, ?)", [text, pattern])[0]![0]!;
+      }));
     return true;
   }
 

@@ -9,6 +9,7 @@ import { RequestKeys } from "../../../core/service/request_keys.ts";
 import type { AdminTokenFile } from "./admin_tokens.ts";
 import { CompatibilitySettings, type RemoteCompatibility } from "../sessions/compatibility.ts";
 import { keepingMeaning } from "../sessions/copied_meaning.ts";
+import { rewritingVectorIndexes } from "../sessions/former_vector_indexes.ts";
 import { DownloadLinks } from "./download_links.ts";
 import { endUserOf, rejectEndUser } from "./end_users.ts";
 import type { FleetAccess } from "./fleet_access.ts";
@@ -102,7 +103,7 @@ export class Access {
     }
     this.#signed = signed;
     this.#provider = provider;
-    this.#copying = keepingMeaning(node);
+    this.#copying = rewritingVectorIndexes(keepingMeaning(node));
     this.#tenants = new TenantCreation(node, clock, events, this.#copying);
     this.#events = events;
     this.#credentials = { node, tokens: this.tokens, clock };

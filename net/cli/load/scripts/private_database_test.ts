@@ -117,6 +117,14 @@ Deno.test("foreign key violations are warnings, unless the script turns foreign 
   match((await loaded(AUTHORS + books("(name)"))).warnings.join(), /foreign key mismatch/);
 });
 
+Deno.test("a vector index gives its reason for rejecting a row, as on a node", async () => {
+  const table = "CREATE TABLE t (v F32_BLOB(2));";
+  const [index, row] = ["CREATE INDEX i ON t (libsql_vector_idx(v));", "INSERT INTO t VALUES ('[1]');"];
+  for (const script of [table + index + row, table + row + index]) {
+    await rejects(loaded(script), /dimensions are different: 1 != 2/);
+  }
+});
+
 Deno.test("a script can use ALTER COLUMN, CALL, REGEXP and vector indexes", async () => {
   const script = `PRAGMA journal_mode = WAL; CALL jobs.add('{"name":"mail"}'); BEGIN;
     CREATE TABLE t (a TEXT, v F32_BLOB(2)); CREATE INDEX i ON t (libsql_vector_idx(v));

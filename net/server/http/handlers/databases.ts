@@ -69,7 +69,7 @@ export async function dropDatabase(exchange: Exchange): Promise<HttpResponse> {
 
 /** `GET /v1/databases/{database}/backup` */
 export function backup(exchange: Exchange): Promise<HttpResponse> {
-  return sendBackup(exchange.node, exchange.database, exchange.query(BackupQuery));
+  return sendBackup(exchange.copyingNode, exchange.database, exchange.query(BackupQuery));
 }
 
 async function sendBackup(

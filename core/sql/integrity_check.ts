@@ -7,7 +7,7 @@ import { crc32 } from "node:zlib";
 import { foldCase, nameOf, tokensOf } from "../sql_text/sql_tokens.ts";
 import { quotedName, type TextQuery } from "../sql_text/table_references.ts";
 import { SqliteError } from "./engine.ts";
-import { textQueryIn } from "./rebuilds/session_queries.ts";
+import { textQueryIn } from "./text_query.ts";
 import type { SqlSession } from "./sql_session.ts";
 import { virtualTableOf } from "../sql_text/virtual_table.ts";
 

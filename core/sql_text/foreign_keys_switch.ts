@@ -8,8 +8,8 @@ export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 export const CHECK_ORPHANS = "PRAGMA walraft_foreign_keys = orphans";
 
 /**
- * The mode `guarded` is for a client that may believe that foreign keys are off. They are enforced, but a statement
- * fails if a foreign key action changes rows. DROP TABLE runs with foreign keys off instead.
+ * The mode `guarded` is for a client that has turned foreign keys off inside its transaction. They are off, but the commit
+ * fails if rows of existing tables have lost their parent.
  */
 export type ForeignKeyMode = "on" | "off" | "guarded";
 

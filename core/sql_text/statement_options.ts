@@ -2,7 +2,6 @@
  * The options that change how a statement is compiled or run. They travel next to its SQL, from the protocol to
  * `SqlSession.use`. The rest of this module encodes them as SQL comments, for the formats that have no such field.
  */
-import { startOfStatement } from "./sql_tokens.ts";
 
 /** The field names are part of the peer protocol. The last release would ignore a new one. */
 export interface StatementOptions {
@@ -20,26 +19,10 @@ export interface StatementOptions {
   /** Whether a query only reads definitions for a translation, so that the client never receives its result. */
   readonly readsDefinitions?: boolean | undefined;
   readonly dqliteSettings?: readonly DqliteSetting[] | undefined;
-  /** For DROP TABLE, whether its script has copied the table, possibly in an earlier transaction. */
-  readonly looksRebuilt?: boolean | undefined;
-  /** For DROP TABLE, the reports of its script and its connection. */
-  readonly evidence?: readonly ScriptEvidence[] | undefined;
-  /** Whether to fail with `statement_refused` if the actions of an earlier DROP TABLE depend on later statements. */
-  readonly requiresSettled?: boolean | undefined;
 }
 
 const DQLITE_SETTINGS = ["quoted_strings", "ignore_check_constraints", "case_sensitive_like"] as const;
 export type DqliteSetting = typeof DQLITE_SETTINGS[number];
-
-/** All names are in lowercase. A table is in both lists if it received rows of both kinds. */
-export interface ScriptEvidence {
-  /** The tables that were created, or that received rows from anywhere but the dropped table. */
-  readonly filled: readonly string[];
-  /** The tables whose INSERT or CREATE statement took rows from the dropped table. */
-  readonly copies: readonly string[];
-  /** Set if the earlier statements are unknown, so that they may have filled any table. */
-  readonly hasFilledAll?: boolean;
-}
 
 /** Everything that is needed to compile a statement. */
 export interface SqlWithOptions {
@@ -64,8 +47,6 @@ export function hasDqliteSetting({ options }: SqlWithOptions, setting: DqliteSet
   return options?.dqliteSettings?.includes(setting) === true;
 }
 
-/** How a client sends `requiresSettled`. */
-export const REQUIRE_SETTLED = "SELECT 1 AS walraft_settled";
 /** Labels the web console's own queries in statistics. It changes no result. */
 export const CONSOLE_MARK = "/* console */ ";
 /** Labels a mount's own queries in the same way. */
@@ -75,9 +56,6 @@ const MYSQL_RULES = "/*mysql*/";
 const UNTYPED = "/*untyped*/";
 const READS_DEFINITIONS = ";/*definitions*/";
 const TABLES = "/*tables1 ";
-/** The comments of a drop follow the word DROP, because sessions remove leading comments. */
-const REBUILD = "/*rebuild*/";
-const DROP_COMMENTS = /^DROP((?:\/\*(?:rebuild|filled [^*]*)\*\/)+)/i;
 
 /** Returns the SQL with its options as the comments that the relay carries. Never change this encoding. */
 export function withComments({ sql, options }: SqlWithOptions): string {
@@ -88,7 +66,7 @@ export function withComments({ sql, options }: SqlWithOptions): string {
     `${encodeURIComponent(table.replace(/\p{Surrogate}/gu, "\ufffd"))}=${digest} `
   );
   const tables = digests.length === 0 ? "" : `${TABLES}${digests.join("")}*/`;
-  let text = withDropComments(sql, options);
+  let text = sql;
   if (hasMysqlRules) return MYSQL_RULES + tables + text;
   if (isUntyped) return UNTYPED + text;
   if (dqliteSettings) return `/*dqlite ${dqliteSettings.join(" ")}*/${text}`;
@@ -96,16 +74,6 @@ export function withComments({ sql, options }: SqlWithOptions): string {
   if (columnTypes) text = text.replace(/^(?:SELECT|WITH) /, `$&/*${columnTypes}*/ `);
   // Without the semicolon, the comment could become part of a column's name.
   return tables === "" ? text : `${text};${tables}`;
-}
-
-function withDropComments(sql: string, { looksRebuilt, evidence = [] }: StatementOptions): string {
-  const at = startOfStatement(sql) + "DROP".length;
-  const filled = evidence.map((each) =>
-    `/*filled ${encodeURIComponent(JSON.stringify(each)).replaceAll("*", "%2A")}*/`
-  );
-  if (!looksRebuilt && filled.length === 0) return sql;
-  const rebuild = looksRebuilt || sql.startsWith(REBUILD, at) ? REBUILD : "";
-  return sql.slice(0, at) + rebuild + filled.join("") + sql.slice(at);
 }
 
 /** Reads the options that only a node may set. They are ordinary comments in a client's SQL. */
@@ -131,31 +99,5 @@ function definitionsAt(sql: string, at: number): StatementOptions["definitions"]
   } catch {
     // No node wrote this comment.
     return undefined;
-  }
-}
-
-/**
- * Returns a statement's options, with those that walraft's clients send in its SQL. These need no permission. They stay
- * in the SQL, because stored idempotency hashes include them.
- */
-export function allOptionsOf({ sql, options = {} }: SqlWithOptions): StatementOptions {
-  if (sql === REQUIRE_SETTLED) return { ...options, requiresSettled: true };
-  const comments = DROP_COMMENTS.exec(sql.slice(startOfStatement(sql)))?.[1];
-  if (comments === undefined) return options;
-  const sent = [...comments.matchAll(/filled ([^*]*)/g)].flatMap(([, text = ""]) => parseEvidence(text));
-  return {
-    ...options,
-    looksRebuilt: options.looksRebuilt || comments.startsWith(REBUILD),
-    evidence: [...options.evidence ?? [], ...sent],
-  };
-}
-
-/** A comment that cannot be read is a user's, and is ignored. */
-function parseEvidence(text: string): ScriptEvidence[] {
-  try {
-    const evidence = JSON.parse(decodeURIComponent(text));
-    return Array.isArray(evidence.filled) && Array.isArray(evidence.copies) ? [evidence] : [];
-  } catch {
-    return [];
   }
 }

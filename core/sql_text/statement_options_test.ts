@@ -1,14 +1,6 @@
-import { deepEqual, equal } from "node:assert/strict";
-import {
-  allOptionsOf,
-  cacheKeyOf,
-  peerOptionsIn,
-  type StatementOptions,
-  withComments,
-} from "./statement_options.ts";
+import { equal } from "node:assert/strict";
+import { cacheKeyOf, peerOptionsIn, type StatementOptions, withComments } from "./statement_options.ts";
 
-const EVIDENCE = { filled: ["a*/"], copies: [] };
-const FILLED = "/*filled %7B%22filled%22%3A%5B%22a%2A%2F%22%5D%2C%22copies%22%3A%5B%5D%7D*/";
 /** The third column is the SQL that release 0.8 sends. */
 const CASES: readonly (readonly [string, StatementOptions, string])[] = [
   ["DELETE FROM t", { hasMysqlRules: true }, "/*mysql*/DELETE FROM t"],
@@ -30,32 +22,15 @@ const CASES: readonly (readonly [string, StatementOptions, string])[] = [
     { dqliteSettings: ["quoted_strings", "case_sensitive_like"] },
     "/*dqlite quoted_strings case_sensitive_like*/SELECT 1",
   ],
-  ["drop table t", { looksRebuilt: true, evidence: [EVIDENCE] }, `drop/*rebuild*/${FILLED} table t`],
-  [
-    'DROP TABLE "t"',
-    { dqliteSettings: ["quoted_strings"], looksRebuilt: false, evidence: [EVIDENCE] },
-    `/*dqlite quoted_strings*/DROP${FILLED} TABLE "t"`,
-  ],
 ];
 
 Deno.test("statement options are encoded and decoded as the comments of release 0.8", () => {
   for (const [sql, options, text] of CASES) {
     equal(withComments({ sql, options }), text);
-    const decoded = allOptionsOf({ sql: text, options: peerOptionsIn(text) });
+    const decoded = peerOptionsIn(text);
     equal(JSON.stringify(decoded), JSON.stringify(options), text);
   }
   equal(peerOptionsIn("SELECT '/*tables1 t=1 */'"), undefined);
-});
-
-Deno.test("a client's comments set only the options of a drop, and add to its session's", () => {
-  for (const [sql, , text] of CASES) if (!/^drop/i.test(sql)) deepEqual(allOptionsOf({ sql: text }), {});
-  const drop = {
-    sql: `DROP/*rebuild*/${FILLED}/*filled up*//*filled 1*/ TABLE t`,
-    options: { evidence: [EVIDENCE] },
-  };
-  for (const each of [drop, { sql: withComments(drop) }]) {
-    deepEqual(allOptionsOf(each), { looksRebuilt: true, evidence: [EVIDENCE, EVIDENCE] });
-  }
 });
 
 Deno.test("cacheKeyOf() tells apart SQL and options, even if the SQL imitates a key", () => {

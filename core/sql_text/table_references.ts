@@ -9,44 +9,30 @@ export interface Reference {
   readonly child: string;
   readonly parent: string;
   readonly columns: readonly { readonly from: string; readonly to: string }[];
-  /** `CASCADE`, `SET NULL`, `SET DEFAULT`, `RESTRICT` or `NO ACTION`. */
-  readonly onDelete: string;
 }
 
 /** Searching the text is much faster than listing each table's keys, but a name with quotes is escaped there. */
-const REFERENCES = `SELECT s.name, CAST(k.id AS TEXT), k."from", ifnull(k."to", ''), k.on_delete
+const REFERENCES = `SELECT s.name, CAST(k.id AS TEXT), k."from", ifnull(k."to", '')
   FROM main.sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS k
   WHERE s.type = 'table' AND s.sql LIKE 'CREATE TABLE%REFERENCES%' AND k."table" = ?1 COLLATE NOCASE
     AND (s.sql LIKE '%REFERENCES%' || substr(?1, 1, 64) || '%' OR ?1 GLOB '*["''\`]*')
   ORDER BY s.name, k.id, k.seq`;
-const COLUMNS = `SELECT c.name, CAST(c.pk AS TEXT), ifnull(c.dflt_value, 'NULL')
+const COLUMNS = `SELECT c.name, CAST(c.pk AS TEXT)
   FROM main.sqlite_schema AS s, pragma_table_xinfo(s.name, 'main') AS c
   WHERE s.type = 'table' AND s.name = ? COLLATE NOCASE ORDER BY c.pk`;
-
-/** Remembers this module's queries of the schema. The caller must empty the cache when the schema changes. */
-export function withSchemaCache(query: TextQuery, cache: Map<string, ReturnType<TextQuery>>): TextQuery {
-  return (sql, parameters) => {
-    if (sql !== REFERENCES && sql !== COLUMNS) return query(sql, parameters);
-    const key = sql + parameters[0];
-    const rows = cache.get(key) ?? query(sql, parameters);
-    cache.set(key, rows);
-    return rows;
-  };
-}
 
 export function quotedName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
 /** Returns a table's columns, with the primary key's in their order. A missing table has none. */
-export function columnsOf(
+function columnsOf(
   query: TextQuery,
   table: string,
-): { readonly name: string; readonly isKey: boolean; readonly defaultSql: string }[] {
-  return query(COLUMNS, [table]).map(([name, pk, defaultSql]) => ({
+): { readonly name: string; readonly isKey: boolean }[] {
+  return query(COLUMNS, [table]).map(([name, pk]) => ({
     name: foldCase(name!),
     isKey: pk !== "0",
-    defaultSql: defaultSql!,
   }));
 }
 
@@ -55,8 +41,8 @@ export function referencesTo(query: TextQuery, parent: string): Reference[] {
   const own = columnsOf(query, parent);
   const key = own.filter(({ isKey }) => isKey);
   const keys = new Map<string, { readonly columns: Reference["columns"][number][] } & Reference>();
-  for (const [child = "", id, from = "", to = "", onDelete = ""] of query(REFERENCES, [parent])) {
-    const reference = keys.get(`${id} ${child}`) ?? { child, parent, columns: [], onDelete };
+  for (const [child = "", id, from = "", to = ""] of query(REFERENCES, [parent])) {
+    const reference = keys.get(`${id} ${child}`) ?? { child, parent, columns: [] };
     const column = to === "" ? key[reference.columns.length] : own.find(({ name }) => name === foldCase(to));
     reference.columns.push({ from, to: column?.name ?? "" });
     keys.set(`${id} ${child}`, reference);
@@ -80,18 +66,6 @@ export function descendantsOf(query: TextQuery, parent: string): Set<string> {
   return found;
 }
 
-/** Returns the statement that applies the ON DELETE action, without its WHERE clause, or undefined if there is none. */
-export function actionOf(query: TextQuery, reference: Reference): string | undefined {
-  const { child, columns, onDelete } = reference;
-  if (onDelete === "CASCADE") return `DELETE FROM ${childOf(reference)}`;
-  if (!onDelete.startsWith("SET")) return undefined;
-  const defaults = onDelete === "SET DEFAULT" ? columnsOf(query, child) : [];
-  const assignments = columns.map(({ from }) =>
-    `${quotedName(from)} = (${defaults.find(({ name }) => name === foldCase(from))?.defaultSql ?? "NULL"})`
-  );
-  return `UPDATE ${childOf(reference)} SET ${assignments.join(", ")}`;
-}
-
 export function childOf({ child }: Reference): string {
   return `main.${quotedName(child)} AS child`;
 }
@@ -100,7 +74,7 @@ export function hasKey({ columns }: Reference): string {
   return columns.map(({ from }) => `child.${quotedName(from)} IS NOT NULL`).join(" AND ");
 }
 
-export function isResolved({ columns }: Reference): boolean {
+function isResolved({ columns }: Reference): boolean {
   return columns.every(({ to }) => to !== "");
 }
 

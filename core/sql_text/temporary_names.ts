@@ -53,6 +53,12 @@ export function schemaStatementOf(sql: string): SchemaStatement | undefined {
   return { verb, type, schema, name: object.name, start, other, event, isWhole };
 }
 
+/** Returns the name of the permanent table that a DROP TABLE statement may drop. */
+export function droppedTableOf(sql: string): string | undefined {
+  const { verb, type, schema, name } = schemaStatementOf(sql) ?? {};
+  return verb === "drop" && type === "table" && schema !== "temp" ? name : undefined;
+}
+
 export function createsTemporary(sql: string): boolean {
   const statement = schemaStatementOf(sql);
   return statement?.verb === "create" && statement.schema === "temp";

@@ -10,7 +10,6 @@ interface Case {
   readonly file: string;
   /** The expected rows of each table afterward. */
   readonly rows: Readonly<Record<string, string>>;
-  readonly notes?: readonly string[];
   readonly error?: RegExp;
 }
 
@@ -25,8 +24,8 @@ const LIBRARY = `${AUTHORS};
   INSERT INTO loan VALUES (10), (20)`;
 const UNCHANGED = { book: "10,1 20,2 30,", review: "10 20 20", loan: "10 20" };
 const WITHOUT_SECOND = {
-  rows: { book: "10,1 30,", review: "10", loan: "10 " },
-  notes: ["deleted 1 row of book", "deleted 2 rows of review", "reset the references in 1 row of loan"],
+  rows: UNCHANGED,
+  error: /1 row of book refers to keys of author \(id\) that the file lacks/,
 };
 
 const CASES: Record<string, Case> = {
@@ -35,7 +34,7 @@ const CASES: Record<string, Case> = {
     file: "ID,name\n2,a\n1,b\n3,c\n",
     rows: { ...UNCHANGED, author: "1,b 2,a 3,c" },
   },
-  "runs and reports the actions for missing keys": {
+  "fails if a referenced key is missing": {
     schema: LIBRARY,
     file: "id,name\n1,a\n",
     ...WITHOUT_SECOND,
@@ -45,24 +44,18 @@ const CASES: Record<string, Case> = {
     file: "id,name\n1,a\n,new\n",
     ...WITHOUT_SECOND,
   },
-  "runs and reports all actions if the file has no key": {
+  "fails if the file has no key": {
     schema: LIBRARY,
     file: "name\na\nb\n",
-    rows: { book: "30,", review: "", loan: " " },
-    notes: ["deleted 2 rows of book", "deleted 3 rows of review", "reset the references in 2 rows of loan"],
+    rows: UNCHANGED,
+    error: /2 rows of book refer to keys/,
   },
-  "decides for each foreign key, with the key's collation": {
-    schema: `${LIBRARY};
-      CREATE TABLE quote (name DEFAULT c REFERENCES author (name) ON DELETE SET DEFAULT);
-      INSERT INTO quote VALUES ('A'), ('b')`,
+  "compares keys with their collation": {
+    schema: `${AUTHORS};
+      CREATE TABLE quote (name REFERENCES author (name) ON DELETE RESTRICT);
+      INSERT INTO quote VALUES ('A')`,
     file: "name\na\nc\n",
-    rows: { book: "30,", quote: "A c" },
-    notes: [
-      "deleted 2 rows of book",
-      "deleted 3 rows of review",
-      "reset the references in 2 rows of loan",
-      "reset the references in 1 row of quote",
-    ],
+    rows: { quote: "A", author: "1,a 2,c" },
   },
   "handles composite keys and self-references": {
     schema: `CREATE TABLE author (a, b, boss, PRIMARY KEY (b, a),
@@ -70,9 +63,8 @@ const CASES: Record<string, Case> = {
       CREATE TABLE book (x, y, PRIMARY KEY (x, y), FOREIGN KEY (y, x) REFERENCES author ON DELETE CASCADE) WITHOUT ROWID;
       INSERT INTO author VALUES (1, 2, NULL), (1, 3, 2);
       INSERT INTO book VALUES (1, 2), (1, 3)`,
-    file: "a,b,boss\n1,3,4\n1,4,\n",
-    rows: { book: "1,3" },
-    notes: ["deleted 1 row of book"],
+    file: "a,b,boss\n1,3,4\n1,4,\n1,2,\n",
+    rows: { book: "1,2 1,3" },
   },
   "leaves rows that had no parent before": {
     schema: `${LIBRARY}; INSERT INTO book VALUES (40, 99)`,
@@ -80,10 +72,10 @@ const CASES: Record<string, Case> = {
     rows: { book: "10,1 20,2 30, 40,99" },
   },
   "fails if a row without an action would lose its parent": {
-    schema: `${LIBRARY}; CREATE TABLE prize (author REFERENCES author); INSERT INTO prize VALUES (2)`,
-    file: "id,name\n1,a\n",
-    rows: UNCHANGED,
-    error: /FOREIGN KEY constraint failed: rows of prize \(1\)(?!.*unchecked).*nothing was imported/,
+    schema: `${AUTHORS}; CREATE TABLE prize (author REFERENCES author); INSERT INTO prize VALUES (2)`,
+    file: "name\nb\na\n",
+    rows: { author: "1,a 2,b" },
+    error: /1 row of prize refers.*nothing was imported/,
   },
   "checks the references of the new rows": {
     schema: `${LIBRARY}; ALTER TABLE author ADD debut REFERENCES book`,
@@ -91,17 +83,11 @@ const CASES: Record<string, Case> = {
     rows: UNCHANGED,
     error: /FOREIGN KEY constraint failed/,
   },
-  "never deletes a new row through a cycle": {
-    schema: `${LIBRARY}; ALTER TABLE author ADD favorite REFERENCES book ON DELETE CASCADE`,
-    file: "id,name,favorite\n1,a,20\n",
-    rows: UNCHANGED,
-    error: /would delete some of its rows/,
-  },
 };
 
 Deno.test("replacing a referenced table", (test) =>
   ClientCluster.with(1, "CREATE TABLE unused (a)", async ({ client }) => {
-    for (const [i, [title, { schema, file, rows, notes = [], error }]] of Object.entries(CASES).entries()) {
+    for (const [i, [title, { schema, file, rows, error }]] of Object.entries(CASES).entries()) {
       await test.step(title, async () => {
         const database = client.database(`case${i}`);
         await database.batch(schema.split(";"), { foreignKeys: "unchecked" });
@@ -112,12 +98,7 @@ Deno.test("replacing a referenced table", (test) =>
         const plan = await inspectFile(source, { header: true });
         const imported = importRows(database, "author", source, plan, { replace: true });
         if (error !== undefined) await assert.rejects(imported, error);
-        else {
-          const reported = (await imported).notes.flatMap((note) =>
-            /^foreign key actions (.*),/.exec(note)?.[1] ?? []
-          );
-          assert.deepEqual(reported, notes);
-        }
+        else await imported;
         for (const [table, expected] of Object.entries(rows)) {
           assert.equal(await read(`SELECT * FROM ${table}`), expected);
         }

@@ -220,13 +220,13 @@ Deno.test("after writes, VACUUM, kills and rollbacks, a replica equals the serve
   strictEqual(rejections, 3);
 });
 
-Deno.test("a migration through an embedded replica keeps child rows", async () => {
+Deno.test("a migration through an embedded replica is rejected, and keeps child rows", async () => {
   await using cluster = await start();
   const [follower] = await cluster.followers();
   using replica = open(`${cluster.directory}/replica.db`, urlOf(follower!), ADMIN_TOKEN);
   await replica.executeMultiple(`CREATE TABLE part (item REFERENCES item ON DELETE CASCADE);
     INSERT INTO item (id) VALUES (1); INSERT INTO part VALUES (1)`);
-  await replica.migrate(["DROP TABLE item", CREATE, "INSERT INTO item (id) VALUES (1)"]);
+  await rejects(replica.migrate(["DROP TABLE item", CREATE]), /one transaction or batch/);
   deepStrictEqual(await rows(replica, "SELECT item FROM part"), [[1]]);
   await replica.execute("DELETE FROM item");
   deepStrictEqual(await rows(replica, "SELECT item FROM part"), []);

@@ -21,9 +21,11 @@ db.execute("CREATE TABLE parent (id INTEGER PRIMARY KEY)")
 db.execute("CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE)")
 db.execute("INSERT INTO parent VALUES (1)")
 db.execute("INSERT INTO child VALUES (1)")
-db.execute("PRAGMA foreign_keys = OFF")
-db.execute("DROP TABLE parent")
-db.execute("PRAGMA foreign_keys = ON")
+for sql in ["PRAGMA foreign_keys = OFF", "DROP TABLE parent"]:
+    try:
+        db.execute(sql)
+    except ValueError as error:
+        print("one transaction or batch" in str(error))
 print(db.execute("SELECT * FROM child").fetchall())
 `;
 
@@ -48,7 +50,7 @@ func dropParent(db *sql.DB, on session) {
 	on.ExecContext(ctx, "PRAGMA foreign_keys = ON")
 	var children int
 	db.QueryRow("SELECT count(*) FROM child").Scan(&children)
-	fmt.Println(children, err)
+	fmt.Println(children, err == nil)
 }
 
 func init() {
@@ -56,7 +58,6 @@ func init() {
 	db.Exec("CREATE TABLE parent (id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1)")
 	db.Exec("CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES (1)")
 	dropParent(db, db)
-	db.Exec("CREATE TABLE parent (id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1)")
 	conn, _ := db.Conn(context.Background())
 	dropParent(db, conn)
 	os.Exit(0)
@@ -92,8 +93,8 @@ async function testPython(test: Deno.TestContext, cluster: ProcessCluster): Prom
   await test.step("Python's libsql package has the documented limitations", async () => {
     await runWithToken(python, "-c", start + PYTHON_DIFFERENCES);
   });
-  await test.step("Python keeps a separate foreign key PRAGMA", async () => {
-    equal(await runWithToken(python, "-c", start + PYTHON_REBUILD), "[(1,)]\n");
+  await test.step("Python's separate foreign key PRAGMA is rejected", async () => {
+    equal(await runWithToken(python, "-c", start + PYTHON_REBUILD), "True\nTrue\n[(1,)]\n");
   });
 }
 
@@ -115,7 +116,7 @@ async function testGo(cluster: ProcessCluster): Promise<void> {
 
   await Deno.writeTextFile(`${directory}/rebuild.go`, GO_REBUILD);
   await run("go", "build", "-C", directory, "-o", program, "main.go", "rebuild.go");
-  equal(await runWithToken(program), "1 <nil>\n1 <nil>\n");
+  equal(await runWithToken(program), "1 false\n1 true\n");
 }
 
 Deno.test("the quick starts print the documented results", async (test) => {

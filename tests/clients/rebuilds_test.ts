@@ -1,5 +1,5 @@
 /** Rebuilds a referenced table with each migration tool, through a follower. */
-import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { createClient } from "@libsql/client";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
 import { drizzle as libsqlDrizzle } from "drizzle-orm/libsql";
@@ -40,6 +40,17 @@ const BARE = [
   "ALTER TABLE next RENAME TO owner",
 ];
 const FULL = [OFF, ...BARE, "PRAGMA foreign_keys = ON"];
+
+/** These send OFF on its own, or the rebuild in several transactions. They must fail, and lose no row. */
+const REJECTED: readonly string[] = [
+  "@libsql/client, execute()",
+  "@libsql/client, execute() over a WebSocket",
+  "@libsql/client, OFF before batch()",
+  "an embedded replica's migrate()",
+  "Kysely over libSQL",
+  "Alembic, off-on-connect",
+  "goose without a transaction",
+];
 
 const textOf = (statements: readonly string[]): string => statements.map((each) => `${each};\n`).join("");
 
@@ -180,14 +191,15 @@ Deno.test("migration tools keep the rows that refer to a rebuilt table", async (
       await test.step(name, async () => {
         await create(target);
         await db.batch(ROWS);
-        await rebuild(target);
+        const isRejected = REJECTED.includes(name);
+        await (isRejected ? rejects(rebuild(target), /one transaction or batch/) : rebuild(target));
         deepStrictEqual((await db.query("SELECT * FROM pet", [], { rows: "arrays" })).rows, [[1, 1], [2, 1], [
           3,
           2,
         ]]);
         match(
           (await db.first<{ sql: string }>("SELECT sql FROM sqlite_schema WHERE name = 'owner'"))!.sql,
-          /CHECK/,
+          isRejected ? /name TEXT\)/ : /CHECK/,
         );
         await db.execute("DELETE FROM owner WHERE id = 1");
         equal((await db.query("SELECT * FROM pet")).rows.length, 1, "the foreign key must still cascade");

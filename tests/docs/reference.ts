@@ -387,7 +387,6 @@ const LIMITS_ON_OTHER_PAGES = new Set<string>(
     "relaySilenceMsMax",
     "ownCodeBytesMax",
     "leaseGraceMsMax",
-    "hranaLostSettingMsMax",
     "replicaHistoryMs",
     "pagesHoldMs",
     "mountLeaseMs",

@@ -335,17 +335,19 @@ const PATCH_MESSAGES = ([
   { ...ROUTE, kind: "link_echo", id: 7 },
 ] satisfies Message[]).map((message: Message) => golden(message.kind, message, encodeMessage, decodeMessage));
 
-const OPTIONS: Required<StatementOptions> = {
-  hasMysqlRules: true,
-  isUntyped: true,
-  columnTypes: "date|",
-  definitions: [["t", "e467dda6815c"]],
-  readsDefinitions: true,
-  dqliteSettings: ["quoted_strings", "ignore_check_constraints", "case_sensitive_like"],
-  looksRebuilt: true,
-  evidence: [{ filled: ["a"], copies: ["b"], hasFilledAll: true }],
-  requiresSettled: true,
-};
+/** Only 0.13.0 and earlier releases read the last three. */
+const OPTIONS: Required<StatementOptions> & Record<"looksRebuilt" | "evidence" | "requiresSettled", unknown> =
+  {
+    hasMysqlRules: true,
+    isUntyped: true,
+    columnTypes: "date|",
+    definitions: [["t", "e467dda6815c"]],
+    readsDefinitions: true,
+    dqliteSettings: ["quoted_strings", "ignore_check_constraints", "case_sensitive_like"],
+    looksRebuilt: true,
+    evidence: [{ filled: ["a"], copies: ["b"], hasFilledAll: true }],
+    requiresSettled: true,
+  };
 const STEP = {
   step: "run",
   id: 1,

@@ -17,6 +17,8 @@ export interface Removal extends Announced {
 export interface ScriptCorrection extends Announced {
   readonly reference: "SQLite";
   readonly scripts: RegExp;
+  /** Set if the script may now be rejected, as `scripts/documented.ts` allows, although its result was right. */
+  readonly mayBeRejected?: true;
   /** Defaults to all entry points. */
   readonly entries?: readonly EntryName[];
 }
@@ -76,10 +78,27 @@ export const REMOVED: readonly Removal[] = [
     losses:
       /^events: (idempotency_key_reused|old_behavior_kept|mysql_account_ambiguous|mysql_grants_unreviewed)$/,
   },
+  {
+    changelog: "Put each table rebuild in one transaction or batch",
+    losses: /^events: drop_(changed|kept)_rows$/,
+  },
 ];
 
 /** Results that have changed. Each names the reference that shows the correct one. */
-export const CORRECTED: readonly Correction[] = [];
+export const CORRECTED: readonly Correction[] = [
+  {
+    changelog: "Put each table rebuild in one transaction or batch",
+    reference: "SQLite",
+    scripts: /DROP TABLE p\b/,
+    mayBeRejected: true,
+  },
+  {
+    changelog: "Move a separate `PRAGMA foreign_keys = OFF`",
+    reference: "SQLite",
+    scripts: /PRAGMA foreign_keys/,
+    mayBeRejected: true,
+  },
+];
 
 /** Looks up the corrected results. */
 export class Corrections {
@@ -90,9 +109,16 @@ export class Corrections {
   }
 
   namesScript(entry: EntryName, text: string): boolean {
-    return this.#list.some((each) =>
-      "scripts" in each && each.scripts.test(text) && (each.entries?.includes(entry) ?? true)
-    );
+    return this.#ofScript(entry, text).length > 0;
+  }
+
+  mayRejectScript(entry: EntryName, text: string): boolean {
+    return this.#ofScript(entry, text).some(({ mayBeRejected }) => mayBeRejected);
+  }
+
+  #ofScript(entry: EntryName, text: string): ScriptCorrection[] {
+    return this.#list.filter((each) => "scripts" in each)
+      .filter(({ scripts, entries }) => scripts.test(text) && (entries?.includes(entry) ?? true));
   }
 
   namesMysql(text: string): boolean {

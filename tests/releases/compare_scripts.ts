@@ -57,7 +57,9 @@ export function judgeRuns(
   const [old, present] = [before, now].map(({ result, state }) =>
     judge(entry, statementsIn(script), result, state)
   );
-  return old !== "equal" && typeof present === "string" ? "documented" : difference;
+  const mayDiffer = old !== "equal" ||
+    (present !== "equal" && corrections.mayRejectScript(entry, textOf(script)));
+  return mayDiffer && typeof present === "string" ? "documented" : difference;
 }
 
 /** Compares which statements fail, their output and the final rows. Error messages may change between releases. */

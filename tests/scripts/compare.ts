@@ -89,8 +89,6 @@ export async function runScript(node: ScriptTarget, entry: EntryName, script: Sc
   const result = await ENTRIES[entry](node, script).catch((cause) => {
     throw new Error(`Cannot run this script through ${entry}:\n${script.join("\n")}`, { cause });
   });
-  // The node remembers an OFF for later libSQL clients, but a script's result must not depend on earlier scripts.
-  if (entry.startsWith("libsql")) await ENTRIES.libsql(node, ["PRAGMA foreign_keys = ON;"]);
   const state = ("state" in result ? result.state : undefined) ??
     await node.takeState(script.some((sql) => /CREATE|DROP|ALTER/.test(sql)));
   return { result, state };

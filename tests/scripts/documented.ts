@@ -61,12 +61,19 @@ export const DIFFERENCES: readonly Difference[] = [
       isInTransaction &&
       /^ROLLBACK;?$/.test(rest.find((sql) => /^(COMMIT|END|ROLLBACK;?$)/i.test(sql)) ?? ""),
   },
-  // foreign-keys.md: a rebuild fails if its transaction ends before the table is replaced.
+  // foreign-keys.md: DROP TABLE fails unless one transaction copies and replaces the table.
   {
     entries: ENTRY_NAMES,
-    rejects: ({ isRebuilding }, message) => isRebuilding && /Cannot rebuild the table p/.test(message),
+    rejects: ({ isRebuilding }, message) => isRebuilding && /Cannot drop the table p/.test(message),
   },
-  // foreign-keys.md: a local database cannot switch foreign keys inside a transaction.
+  // foreign-keys.md: an OFF fails if its stream ends before a statement uses it.
+  {
+    entries: ["libsql", "libsql-sequence"],
+    rejects: ({ sql, isInTransaction }, message) =>
+      !isInTransaction && sql.startsWith("PRAGMA foreign_keys") &&
+      /Cannot turn foreign keys off/.test(message),
+  },
+  // testing.md: a local database cannot switch foreign keys inside a transaction.
   {
     entries: LOCAL,
     rejects: ({ sql }, message) => /^(DROP|DELETE|REPLACE)/.test(sql) && /local database/.test(message),
@@ -81,7 +88,7 @@ export const DIFFERENCES: readonly Difference[] = [
     entries: [...MIGRATIONS, ...REQUESTS],
     rejects: ({ hasKeysOff }, message) => hasKeysOff && /foreign.key/i.test(message),
   },
-  // foreign-keys.md: neither can a transaction, in which cascading statements may fail.
+  // foreign-keys.md: neither can a transaction.
   {
     entries: ["shell", "console", ...CONNECTIONS, ...SEQUENCES],
     rejects: ({ hasKeysOff, isInTransaction, temporaryNames }, message) =>

@@ -37,7 +37,7 @@ Deno.test("every entry point keeps the rows that refer to a rebuilt table", asyn
   const atomic = (entry: EntryName, script: readonly string[]) =>
     REQUESTS.includes(entry) ? script : ["BEGIN;", ...script, "COMMIT;"];
 
-  await test.step("a rebuild in a transaction succeeds, and deletes only the rows whose parent is gone", async () => {
+  await test.step("a rebuild in a transaction succeeds, unless its copy lacks rows", async () => {
     for (const entry of ENTRY_NAMES.filter((name) => !UNABLE.includes(name))) {
       for (const script of [[CREATE, COPY, ...REPLACE], THROUGH_COPY]) {
         const { error, state } = await run(entry, atomic(entry, script));
@@ -45,7 +45,7 @@ Deno.test("every entry point keeps the rows that refer to a rebuilt table", asyn
         match(state, ALL_CHILDREN, entry);
       }
       const filtered = [CREATE, COPY.replace(";", " WHERE id > 1;"), ...REPLACE];
-      match((await run(entry, atomic(entry, filtered))).state, /^c\(12:2\)/, entry);
+      match((await run(entry, atomic(entry, filtered))).state, ALL_CHILDREN, entry);
     }
   });
 

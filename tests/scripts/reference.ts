@@ -11,7 +11,7 @@ export interface Step {
   readonly isAborted: boolean;
   /** Whether foreign keys are off, or were turned off earlier in the transaction. */
   readonly hasKeysOff: boolean;
-  /** Whether the statement drops a copied table with foreign keys on, or that table has not been replaced yet. */
+  /** Whether the statement drops a referenced table with foreign keys on, or that table has not been replaced yet. */
   readonly isRebuilding: boolean;
   readonly temporaryNames: readonly string[];
   /** The temporary names that have outlived the transaction that created them. */
@@ -35,7 +35,6 @@ export class Reference implements Disposable {
   #isAborted = false;
   /** Whether part of the open transaction was committed in order to switch foreign keys. */
   #isSplit = false;
-  #isCopied = false;
   #isParentMissing = false;
 
   /** @param switchesKeys whether `PRAGMA foreign_keys` takes effect inside a transaction */
@@ -49,7 +48,7 @@ export class Reference implements Disposable {
       isInTransaction: this.#db.isTransaction,
       isAborted: this.#isAborted,
       hasKeysOff: this.#hasKeysOff,
-      isRebuilding: this.#isParentMissing || this.#rebuildsParent(sql),
+      isRebuilding: this.#isParentMissing || this.#dropsParent(sql),
       temporaryNames: this.#temporaryNames,
       outlivedNames: this.#outlivedNames,
     };
@@ -60,7 +59,7 @@ export class Reference implements Disposable {
     const wasInTransaction = this.#db.isTransaction;
     const keysBefore = sql.startsWith("PRAGMA") ? this.#values("PRAGMA foreign_keys")[0] : undefined;
     try {
-      if (this.#rebuildsParent(sql)) return this.#dropCopiedParent();
+      if (this.#dropsParent(sql)) return this.#dropParent();
       const output = outputIn(this.#values(sql).join());
       this.#followRebuild(sql);
       if (this.#db.isTransaction && sql.startsWith("PRAGMA foreign_keys")) this.#switchKeys(sql);
@@ -96,13 +95,13 @@ export class Reference implements Disposable {
     this.#db.close();
   }
 
-  #rebuildsParent(sql: string): boolean {
-    return this.#isCopied && /^DROP TABLE p;?$/.test(sql) && this.#values("PRAGMA foreign_keys")[0] === "1" &&
+  #dropsParent(sql: string): boolean {
+    return /^DROP TABLE p;?$/.test(sql) && this.#values("PRAGMA foreign_keys")[0] === "1" &&
       this.#values("SELECT 1 FROM c WHERE v IS NOT NULL").length > 0;
   }
 
-  /** A rebuild keeps the rows that refer to its table (foreign-keys.md). Here, its copy always has all rows. */
-  #dropCopiedParent(): StatementResult {
+  /** DROP TABLE never changes another table (foreign-keys.md). */
+  #dropParent(): StatementResult {
     const isOpen = this.#db.isTransaction;
     if (isOpen && this.#values("PRAGMA defer_foreign_keys")[0] === "1") throw new NoReference();
     const drop = "PRAGMA foreign_keys = OFF; DROP TABLE p; PRAGMA foreign_keys = ON";
@@ -113,10 +112,7 @@ export class Reference implements Disposable {
   }
 
   #followRebuild(sql: string): void {
-    if (/^(?:INSERT INTO rebuilt|CREATE TEMPORARY TABLE . AS) SELECT \* FROM p\b/.test(sql)) {
-      this.#isCopied = true;
-    }
-    if (sql.startsWith("ALTER TABLE rebuilt RENAME TO p")) this.#isCopied = this.#isParentMissing = false;
+    if (sql.startsWith("ALTER TABLE rebuilt RENAME TO p")) this.#isParentMissing = false;
   }
 
   /** SQLite ignores this PRAGMA in a transaction, but walraft may apply it; see `documented.ts`. */

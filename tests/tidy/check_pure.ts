@@ -13,7 +13,6 @@ const ROOT = new URL("../../", import.meta.url);
 const PURE_DIRECTORIES = [
   "core/base",
   "core/sql_text",
-  "core/sql/rebuilds/evidence",
   "core/raft",
   "core/codec",
   "core/archive/ltx",

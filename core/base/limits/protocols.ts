@@ -33,8 +33,6 @@ export const PROTOCOL_LIMITS = {
   hranaStreamsMax: 4_096,
   /** Idle time after which a libSQL (Hrana) stream over HTTP is considered abandoned and closed. */
   hranaStreamIdleMsMax: 60_000,
-  /** How long a libSQL client's lost `PRAGMA foreign_keys = OFF` applies to `DROP TABLE`. This covers a long migration. */
-  hranaLostSettingMsMax: 3_600_000,
   /** Maximum size of a WebSocket message before authentication, so that unauthenticated clients can hold little memory. */
   hranaHelloBytesMax: 256 * KIB,
   /** Time within which a WebSocket client must authenticate. */

@@ -157,14 +157,6 @@ const DATABASES = {
 } satisfies EventTable;
 
 const STATEMENTS = {
-  drop_changed_rows: [
-    "warn",
-    "The foreign key actions of a `DROP TABLE` deleted or changed rows in other tables.",
-  ],
-  drop_kept_rows: [
-    "warn",
-    "A `DROP TABLE` kept the rows that refer to the table, because a table that was filled earlier supplied the same rows.",
-  ],
   slow_statement: ["info", "A statement took at least `--slow`. A node logs up to ten every ten seconds."],
   slow_statements_left_out: ["info", "The number of `slow_statement` events that the rate limit suppressed."],
   write_lock_contended: [

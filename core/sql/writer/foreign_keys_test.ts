@@ -1,6 +1,6 @@
-import { deepEqual, equal, throws } from "node:assert/strict";
+import { deepEqual, equal, match, throws } from "node:assert/strict";
 import { codeOf, errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { KEPT, SCHEMA, STATE } from "../../../tests/support/rebuild_cases.ts";
+import { ACCEPTED, KEPT, REBUILD_CASES, SCHEMA, STATE } from "../../../tests/support/rebuild_cases.ts";
 import { CHECK_ORPHANS, modeStatement } from "../../sql_text/foreign_keys_switch.ts";
 import { LIMITS } from "../../base/limits.ts";
 
@@ -12,19 +12,44 @@ async function open(): Promise<SqlDatabase> {
   return database;
 }
 
-Deno.test("a guarded statement is undone if it runs an action, but may fire triggers", async () => {
+Deno.test("DROP TABLE changes no other table, and succeeds only after a full copy", async () => {
+  const accepted: string[] = [];
+  for (const [name, { before = [], script, intended }] of Object.entries(REBUILD_CASES)) {
+    const database = await open();
+    for (const sql of before) database.execute(sql);
+    try {
+      database.inside(...script);
+      database.commitTransaction();
+      accepted.push(name);
+    } catch (error) {
+      match(String(error), /Cannot drop the table|would be duplicated|no such table: main.author/, name);
+      database.writer.rollBackTransaction();
+    }
+    deepEqual(await database.rows(STATE), [[accepted.includes(name) ? intended : KEPT]], name);
+  }
+  deepEqual(accepted, ACCEPTED);
+});
+
+Deno.test("a lone DROP TABLE fails while rows refer to the table, unless foreign keys are off", async () => {
+  const database = await open();
+  throws(() => database.execute("DROP TABLE author"), /rows of book refer to it.*one transaction or batch/);
+  database.execute("EXPLAIN DROP TABLE author");
+  database.execute("DROP TABLE author", [], { client: { foreignKeys: false } });
+  database.execute("DROP TABLE IF EXISTS author");
+  // These rows are orphans already, so they do not keep an empty table from being dropped.
+  database.batch([SCHEMA[0]!, "DROP TABLE author"]);
+  deepEqual(await database.rows(STATE), [[KEPT]]);
+});
+
+Deno.test("the mode guarded runs no action, and its commit fails on new orphans", async () => {
   const database = await open();
   const client = { foreignKeys: true, guardsForeignKeys: true };
-  database.batch([
-    "CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree ON DELETE CASCADE)",
-    "INSERT INTO tree VALUES (1, NULL), (2, 1)",
-    "CREATE TRIGGER logged AFTER INSERT ON author BEGIN INSERT INTO log VALUES (1); END",
-  ]);
-  for (const sql of [DELETE, "DELETE FROM tree WHERE id = 1"]) {
-    throws(() => database.execute(sql, [], { client }), /action would change rows/);
+  for (const sql of [DELETE, "DROP TABLE author"]) {
+    throws(() => database.execute(sql, [], { client }), /FOREIGN KEY constraint failed/);
   }
-  throws(() => database.inside(modeStatement("guarded"), DELETE), /action would change rows/);
-  database.inside("INSERT INTO author (id) VALUES (3)", "DELETE FROM author WHERE id = 3");
+  database.inside(modeStatement("guarded"), DELETE, modeStatement("on"));
+  throws(() => database.commitTransaction(), /FOREIGN KEY constraint failed/);
+  database.inside("INSERT INTO author (id) VALUES (1)");
   database.commitTransaction();
   deepEqual(await database.rows(STATE), [[KEPT]]);
 });
@@ -36,22 +61,6 @@ Deno.test("CHECK_ORPHANS finds a transaction's new orphans, and the next request
   database.writer.rollBackTransaction();
   database.execute(DELETE);
   deepEqual(await database.rows(STATE), [["3:2:b1 / null"]]);
-});
-
-Deno.test("a commit whose late actions fail undoes them, and reports their own error", async () => {
-  for (const raise of ["FAIL", "ROLLBACK"]) {
-    const database = await open();
-    database.execute(`CREATE TRIGGER stop AFTER UPDATE ON note BEGIN SELECT RAISE(${raise}, 'stop'); END`);
-    database.inside(
-      "CREATE TABLE n (id PRIMARY KEY, name, email)",
-      "INSERT INTO n SELECT * FROM author WHERE id = 2",
-      "DROP TABLE author",
-      "ALTER TABLE n RENAME TO author",
-    );
-    throws(() => database.commitTransaction(), /stop/);
-    equal(database.writer.hasTransaction, raise === "FAIL");
-    deepEqual(database.inside(STATE).rows, [[KEPT]]);
-  }
 });
 
 Deno.test("a rebuild or a checked batch fails if there are too many orphans to remember", async () => {

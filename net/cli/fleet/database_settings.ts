@@ -39,11 +39,6 @@ export const REPLACED: Readonly<Record<string, Part>> = {
     columns: "database, key, request, created_ms, plan, response",
     values: `database, key, request, created_ms, iif(response IS NULL, '${MOVED_PLAN}', NULL), response`,
   },
-  // No node of the target has these switches open, so a client that had turned foreign keys off counts as lost.
-  foreign_key_switches_1: {
-    where: "client > ?1 || ' ' AND client < ?1 || '!'",
-    columns: "client, id, node, created_ms",
-  },
 };
 
 const OWN_AND_DEFAULT = "database IN (?1, '*')";

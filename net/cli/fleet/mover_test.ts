@@ -65,18 +65,11 @@ Deno.test("foreign key switches move, and an unfinished keyed request has an unk
     return fleet.finish(clients.fetch(`${fleet.urlsOf(cluster)[0]}/v1/databases/shop`, init));
   };
   await drop("a");
-  for (
-    const sql of [
-      "UPDATE request_keys_1 SET response = NULL",
-      "CREATE TABLE foreign_key_switches_1 (client, id, node, created_ms)",
-      "INSERT INTO foreign_key_switches_1 VALUES ('shop [] go', 'x', 1, 2), ('shop2 [] go', 'y', 1, 2)",
-    ]
-  ) await fleet.execute("a", "_walraft", sql);
+  await fleet.execute("a", "_walraft", "UPDATE request_keys_1 SET response = NULL");
   await fleet.execute("a", "shop", "CREATE TABLE t (a)");
   equal((await fleet.finish(mover.move("shop", a, () => {}))).result, "moved");
   equal((await (await drop("b")).json()).error.code, "commit_unknown");
   deepStrictEqual(await fleet.rows("b", "shop", "SELECT count(*) FROM t"), [[0]]);
-  deepStrictEqual(await fleet.rows("b", "_walraft", "SELECT id FROM foreign_key_switches_1"), [["x"]]);
 });
 
 Deno.test("a store that hangs fails a step at its deadline, and shows in the status", async () => {

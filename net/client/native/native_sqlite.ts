@@ -1,4 +1,3 @@
-import type { Explain } from "../../../core/sql/rebuilds/evidence/table_catalog.ts";
 import type { TextQuery } from "../../../core/sql_text/table_references.ts";
 
 /**
@@ -39,21 +38,11 @@ export function textQueryOf(db: Sqlite): TextQuery {
   return (sql, parameters) => rowsOf(db, sql, parameters) as string[][];
 }
 
-export function explainIn(db: Sqlite): Explain {
-  return ({ sql }) => {
-    try {
-      return rowsOf(db, `EXPLAIN ${sql}`).map(([, opcode, p1, p2, p3, p4, p5]) => (
-        {
-          opcode: String(opcode),
-          p1: Number(p1),
-          p2: Number(p2),
-          p3: Number(p3),
-          p4: String(p4),
-          p5: Number(p5),
-        }
-      ));
-    } catch {
-      return undefined;
-    }
-  };
+/** Returns no opcodes if the statement does not compile. */
+export function opcodesOf(db: Sqlite, sql: string): string[] {
+  try {
+    return rowsOf(db, `EXPLAIN ${sql}`).map(([, opcode]) => String(opcode));
+  } catch {
+    return [];
+  }
 }

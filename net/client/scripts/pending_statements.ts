@@ -1,11 +1,9 @@
 import { LIMITS } from "../../../core/base/limits.ts";
 import { type Control, opens } from "../../../core/sql_text/control.ts";
-import { droppedTableOf } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { SavepointStack } from "../../../core/sql_text/savepoint_stack.ts";
-import { allOptionsOf } from "../../../core/sql_text/statement_options.ts";
-import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
+import { RebuildSpan } from "./rebuild_span.ts";
 import type { ScriptRules } from "./script_rules.ts";
 import type { ScriptSettings } from "./script_settings.ts";
 import { requestBytesOf, type ScriptStatement } from "./script_statement.ts";
@@ -49,8 +47,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
   #batchSize = { count: 0, bytes: 0 };
   /** The latest statement. `endsParts` means that it is the last part of a split statement. */
   #last: { request: Request; statement: Statement; endsParts: boolean } | undefined;
-  /** A table that was dropped for a rebuild, and may not have all its rows yet. A commit would then cascade. */
-  #rebuilt: string | undefined;
+  readonly #rebuild = new RebuildSpan();
   /** The mark of a transaction that nothing precedes, which needs no savepoint. */
   #wholeUnit: Entry<Statement> | undefined;
 
@@ -63,6 +60,11 @@ export class PendingStatements<Statement extends ScriptStatement> {
     return this.count > LIMITS.statementsPerBatchMax || this.#bytes > PENDING_BYTES_MAX;
   }
 
+  /** Whether a commit now could separate the steps of a table rebuild, which would then fail. */
+  get isRebuilding(): boolean {
+    return this.#rebuild.isOpen;
+  }
+
   get entries(): Entry<Statement>[] {
     return [...this.#fullBatches, this.#batch].flat();
   }
@@ -71,21 +73,17 @@ export class PendingStatements<Statement extends ScriptStatement> {
     return this.entries.flatMap(({ request }) => request ?? []);
   }
 
-  /**
-   * @param sql the statement's text, with a rebuild mark if it needs that
-   * @param canSplit whether a batch may end before this statement
-   */
-  add(statement: Statement, sql: string, canSplit: boolean): void {
-    const { params } = statement;
+  /** @param canSplit whether a batch may end before this statement */
+  add(statement: Statement, canSplit: boolean): void {
+    const { text: sql, params } = statement;
     const request = this.#requestOf(params === undefined ? { sql } : { sql, params });
     const bytes = requestBytesOf(request);
-    if (canSplit && this.#rebuilt === undefined && this.#endsBatch(request, bytes)) {
+    const step = this.#rules.unit === "batch"
+      ? this.#rebuild.note(statement, request.foreignKeys)
+      : undefined;
+    if (canSplit && this.#endsBatch(request, bytes, step)) {
       this.#fullBatches.push(this.#batch.splice(0));
       this.#batchSize = { count: 0, bytes: 0 };
-    }
-    if (allOptionsOf({ sql }).looksRebuilt) this.#rebuilt = droppedTableOf(sql);
-    else if (this.#rebuilt !== undefined && !continuesRebuild(statement, this.#rebuilt)) {
-      this.#rebuilt = undefined;
     }
     this.#last = { request, statement, endsParts: !!this.#last?.statement.continues && !statement.continues };
     for (const setting of this.#settings.before(statement)) this.addOwn(setting);
@@ -167,11 +165,16 @@ export class PendingStatements<Statement extends ScriptStatement> {
   }
 
   /** A batch ends after a split statement, so that a later failure cannot leave that statement half applied. */
-  #endsBatch({ foreignKeys }: Request, bytes: number): boolean {
+  #endsBatch({ foreignKeys }: Request, bytes: number, step: "first" | "later" | undefined): boolean {
     const { batchStatements } = this.#rules;
     const size = this.#batchSize;
     if (batchStatements === undefined || this.#last === undefined || size.count === 0) return false;
-    return size.count >= batchStatements || size.bytes + bytes > BATCH_BYTES_MAX ||
+    // A rebuild needs space for its later steps.
+    const share = step === "first" ? 0.5 : 1;
+    if (size.count >= LIMITS.statementsPerBatchMax * share || size.bytes + bytes > BATCH_BYTES_MAX * share) {
+      return true;
+    }
+    return (step !== "later" && size.count >= batchStatements) ||
       foreignKeys !== this.#last.request.foreignKeys || this.#last.endsParts;
   }
 
@@ -187,15 +190,4 @@ export class PendingStatements<Statement extends ScriptStatement> {
     const { foreignKeys, timeoutMs } = this.#settings;
     return params === undefined ? { sql, foreignKeys, timeoutMs } : { sql, params, foreignKeys, timeoutMs };
   }
-}
-
-/** Whether the statement changes the schema, or inserts into the rebuilt table. */
-function continuesRebuild({ keyword, text }: ScriptStatement, table: string): boolean {
-  return /^(?:CREATE|DROP|ALTER)$/.test(keyword) ||
-    insertsInto(text, table);
-}
-
-function insertsInto(sql: string, table: string): boolean {
-  for (const { action, name } of tableUsesOf(sql)) if (action === "insert") return name === table;
-  return false;
 }

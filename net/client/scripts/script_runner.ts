@@ -1,13 +1,10 @@
 import { type Control, opens } from "../../../core/sql_text/control.ts";
-import { CopiedTables } from "../../../core/sql/rebuilds/evidence/copied_tables.ts";
 import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.ts";
-import { FilledTables } from "../../../core/sql/rebuilds/evidence/filled_tables.ts";
 import { createsTemporary, TemporaryNames } from "../../../core/sql_text/temporary_names.ts";
-import { REQUIRE_SETTLED, withComments } from "../../../core/sql_text/statement_options.ts";
 import type { Database } from "../database.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { LastWrite } from "./last_write.ts";
-import { type Entry, PendingStatements, type Request } from "./pending_statements.ts";
+import { type Entry, PendingStatements } from "./pending_statements.ts";
 import { type OpenTransaction, type ScriptView, sendBatch, type SendOptions } from "./script_requests.ts";
 import type { ScriptRules } from "./script_rules.ts";
 import { type ScriptHooks, ScriptSender, type Unit } from "./script_sender.ts";
@@ -20,19 +17,10 @@ export class ScriptConnection {
   readonly database: Database;
   readonly lastWrite: LastWrite = new LastWrite();
   readonly temporary: TemporaryNames = new TemporaryNames();
-  readonly copies: CopiedTables = new CopiedTables();
-  readonly filled: FilledTables = new FilledTables();
 
   constructor(database: Database) {
     this.database = database;
   }
-}
-
-const SETTLED_REQUEST: Request = { sql: REQUIRE_SETTLED, foreignKeys: "on" };
-
-/** Whether the node may postpone the statement's foreign key actions. */
-function mayPostpone({ request, statement }: Entry<ScriptStatement>): boolean {
-  return statement?.keyword === "DROP" && request?.foreignKeys === "on";
 }
 
 /** The script ended inside a transaction. */
@@ -66,8 +54,6 @@ export class ScriptRunner<Statement extends ScriptStatement> {
   /** Whether the uncommitted statements include a transaction of the script's own. */
   #hasBegun = false;
   #isReadOnly = false;
-  /** Whether `#open` has dropped a table, or has also been found to wait for the outcome of that drop. */
-  #drop: "sent" | "undecided" | undefined;
 
   constructor(connection: ScriptConnection, rules: ScriptRules, hooks: ScriptHooks<Statement> = {}) {
     this.connection = connection;
@@ -109,18 +95,6 @@ export class ScriptRunner<Statement extends ScriptStatement> {
    * @throws ScriptFailure if a request fails
    */
   async run(statement: Statement, options: SendOptions, isTyped = false): Promise<string | undefined> {
-    try {
-      const message = await this.#run(statement, options, isTyped);
-      this.connection.copies.note(statement.text, statement.keyword);
-      this.connection.filled.note(statement.text, statement.keyword);
-      return message;
-    } catch (error) {
-      this.connection.copies.noteFailure();
-      throw error;
-    }
-  }
-
-  async #run(statement: Statement, options: SendOptions, isTyped: boolean): Promise<string | undefined> {
     // Settings work even in an ended transaction, so that a failed script turns foreign keys back on.
     const note = this.settings.apply(statement, this.isInTransaction && this.stream?.state !== "ended");
     if (note !== undefined) return note;
@@ -183,7 +157,6 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       ? this.stream ?? new ServerTransaction(this.database, false)
       : undefined;
     this.#isTyped = this.#hasBegun = false;
-    this.#drop = undefined;
     this.#sender.noteRollback();
     this.connection.temporary.discard();
     await open?.end();
@@ -211,9 +184,7 @@ export class ScriptRunner<Statement extends ScriptStatement> {
       return "The temporary object's name is free again.";
     }
     if (kind === "write" && statement.keyword !== "") this.#requireWritable();
-    const { copies, filled } = this.connection;
-    const marked = copies.mark(filled.mark({ sql: text }, statement.keyword));
-    this.#pending.add(statement, withComments(marked), temporary.isEmpty);
+    this.#pending.add(statement, temporary.isEmpty);
     if (isTyped && !this.isInTransaction) return await this.#commitTyped(text, options);
     if (this.#isTyped) await this.#sendPart(options);
     temporary.note(text);
@@ -311,49 +282,14 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     if (unit === "batch" && !pending.needsStream && this.#open === undefined) {
       // An open transaction is held back while it fits, because the script may roll it back or be truncated.
       if (this.isInTransaction && !pending.isFull) return;
-      await this.#commitBatches(pending.takeFullBatches(), options);
+      for (const batch of pending.takeFullBatches()) {
+        await this.#sender.commit(this.#unitOf(batch, "batch", options));
+      }
       if (hasTemporary && pending.isFull) await this.#sendPart(options);
     } else if (this.isInTransaction || hasTemporary) {
       if (allowsLarge && pending.isFull) await this.#sendPart(options, !pending.needsStream);
     } else if (unit !== "script" && !continues) {
-      if (unit !== "batch" || await this.#isSettled(options)) await this.#commit(options);
-    }
-  }
-
-  /**
-   * Commits batches that more of the script follows. If what a DROP TABLE does to other tables depends on later
-   * statements, the node rejects its batch, and a stream takes over until that is decided.
-   */
-  async #commitBatches(batches: readonly Entry<Statement>[][], options: SendOptions): Promise<void> {
-    for (const [at, batch] of batches.entries()) {
-      const hasDrop = batch.some(mayPostpone);
-      const entries = hasDrop ? [...batch, { request: SETTLED_REQUEST }] : batch;
-      try {
-        await this.#sender.commit(this.#unitOf(entries, "batch", options));
-      } catch (error) {
-        const isOwn = error instanceof ScriptFailure && error.statement === undefined;
-        if (!hasDrop || !isOwn || !isWalraftError(error.cause, "statement_refused")) throw error;
-        await this.#sendPart(options, false, batches.slice(at).flat());
-        this.#drop = "undecided";
-        return;
-      }
-    }
-  }
-
-  /** Whether the uncommitted statements can be committed without the rest of the script. */
-  async #isSettled(options: SendOptions): Promise<boolean> {
-    const pending = this.#pending;
-    if (this.#drop === undefined && !pending.entries.some(mayPostpone)) return true;
-    const isDue = pending.isFull || pending.count >= (this.#rules.batchStatements ?? 0);
-    if (this.#drop === "undecided" && !isDue) return false;
-    await this.#sendPart(options);
-    try {
-      await this.#open?.runAll([SETTLED_REQUEST], this.#timed(options));
-      return true;
-    } catch (error) {
-      if (!isWalraftError(error, "statement_refused")) throw error;
-      this.#drop = "undecided";
-      return false;
+      if (unit !== "batch" || !pending.isRebuilding || pending.isFull) await this.#commit(options);
     }
   }
 
@@ -375,18 +311,16 @@ export class ScriptRunner<Statement extends ScriptStatement> {
     }
   }
 
-  /** Runs the pending statements, or else the given earlier ones, without committing them. */
-  async #sendPart(options: SendOptions, mayUseFile = false, earlier?: Entry<Statement>[]): Promise<void> {
+  /** Runs the pending statements without committing them. */
+  async #sendPart(options: SendOptions, mayUseFile = false): Promise<void> {
     try {
       this.#requireRealRun();
       if (mayUseFile) this.#open ??= await this.#hooks.openLarge?.(options);
       if (this.#open === undefined) {
         const stream = this.#open = new ServerTransaction(this.database, this.#checksOrphans);
-        const requests = earlier?.flatMap(({ request }) => request ?? []) ?? this.#pending.requests;
-        await stream.beginFor(requests, this.#timed(options));
+        await stream.beginFor(this.#pending.requests, this.#timed(options));
       }
-      const entries = earlier ?? this.#pending.take();
-      if (entries.some(mayPostpone)) this.#drop ??= "sent";
+      const entries = this.#pending.take();
       await this.#sender.runIn(this.#open, this.#unitOf(entries, "stream", options));
     } catch (error) {
       if (!this.#isTyped) await this.discard();

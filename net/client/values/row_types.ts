@@ -228,8 +228,7 @@ export interface WriteFacts {
    */
   readonly wouldChange?: readonly TableChanges[];
   /**
-   * Present if a `DROP TABLE` deleted or changed rows in other tables through their foreign keys, or if a new default,
-   * trigger or view calls a function that a schema cannot call.
+   * Present if a new default, trigger or view calls a function that a schema cannot call.
    */
   readonly warnings?: readonly string[];
 }

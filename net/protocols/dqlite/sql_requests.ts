@@ -192,7 +192,6 @@ export class SqlRequests {
     let counters = session.counters.values;
     let taken = 0;
     let hasCommitted = false;
-    session.copies.beginRequest();
     for (const statement of statements) {
       if (this.#isClosed) break;
       const own = parametersFor(statement, parameters.slice(taken));

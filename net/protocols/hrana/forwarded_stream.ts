@@ -16,14 +16,15 @@ const RESULT_END = "}]}";
  * A WebSocket client's stream that runs on the leader instead of this node. This node forwards each request
  * and identifies the stream with a baton, as an HTTP client would.
  */
-export class ForwardedStream
-  implements Pick<Stream, "beginRequest" | "respond" | "cursor" | "closeForClient"> {
+export class ForwardedStream implements Pick<Stream, "beginRequest" | "respond" | "cursor" | "close"> {
   readonly #service: Pick<HranaService, "handle">;
   #client: { readonly database: string; readonly principal: Principal };
   #baton: string | undefined;
   #batonUse: HranaMessage["batonUse"] = "no_commit";
   /** See `Stream.wasCanceled`. */
   wasCanceled = false;
+  /** See `Stream.mayCloseAfterRequest`. */
+  mayCloseAfterRequest = false;
 
   constructor(service: Pick<HranaService, "handle">, database: string, principal: Principal) {
     this.#service = service;
@@ -60,13 +61,14 @@ export class ForwardedStream
     return [response.subarray(headLength)];
   }
 
-  async closeForClient(): Promise<void> {
+  async close(): Promise<void> {
     if (this.#baton !== undefined) await this.respond({ type: "close" }, new AbortController().signal);
   }
 
   async #ask(message: HranaMessage, signal: CancelSignal): Promise<Uint8Array> {
     try {
-      const response = joinJson(await this.#service.handle({ ...message, batonUse: this.#batonUse }, signal));
+      const own = { batonUse: this.#batonUse, mayClose: this.mayCloseAfterRequest };
+      const response = joinJson(await this.#service.handle({ ...message, ...own }, signal));
       this.#baton = batonOf(response);
       this.#batonUse = "no_commit";
       return response;

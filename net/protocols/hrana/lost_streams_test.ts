@@ -71,6 +71,8 @@ for (const [loss, lose] of Object.entries(LOSSES)) {
     const state = Uint8Array.fromBase64(readBaton(driver.baton!)!.state!, { alphabet: "base64url" });
     deepStrictEqual(JSON.parse(new TextDecoder().decode(state)), golden.state);
     await lose(fixture);
+    // The stream has foreign keys off.
+    if (loss === "its idle timeout") strictEqual(await driver.ask("SELECT 1"), "rejected: BAD_REQUEST");
     strictEqual(await driver.ask("DELETE FROM main.t WHERE id = 1", "DELETE FROM t"), "ok SQLITE_UNKNOWN");
     strictEqual(readBaton(driver.baton!)!.member, fixture.cluster.leaderId);
     const reads = ["SELECT last_insert_rowid()", "PRAGMA statement_timeout", "PRAGMA legacy_alter_table"];

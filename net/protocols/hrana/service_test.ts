@@ -42,7 +42,7 @@ Deno.test("HranaService rejects a new stream before running anything if too many
   const open = (client = principal) => service.streamFor({ type: "get_autocommit" }, "main", client);
   await rejects(open(ADMIN), { code: "queue_full" });
   const streams = await Promise.all(Array.from({ length: 100 }, () => open()));
-  for (const stream of streams) await stream.closeForClient();
+  for (const stream of streams) await stream.close();
   for (let i = 0; i < LIMITS.hranaStreamsMax / 4 - 2; i++) await open();
   await cluster.finish(service.close());
   await cluster.close();

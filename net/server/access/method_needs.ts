@@ -54,6 +54,7 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   clusterId: "nothing",
   isReady: "nothing",
   runsHere: "nothing",
+  mayHaveOlderLeader: "nothing",
   httpAddresses: "nothing",
   traits: "nothing",
   changeIndex: "nothing",

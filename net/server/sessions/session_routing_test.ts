@@ -179,10 +179,9 @@ Deno.test("Session applies a new foreign key mode before the transaction's next 
       `run ${sql}`,
     ]);
   }
-  const { node, run, callsOf } = recordedSession({ foreignKeys: "guarded" });
+  const { run, callsOf } = recordedSession();
   const deferring = "PRAGMA defer_foreign_keys = ON";
   await run(`${WRITE}; ${deferring}; BEGIN READONLY`);
-  deepStrictEqual(node.writes[0]?.client, { ...CLIENT, guardsForeignKeys: true });
   deepStrictEqual(await callsOf(`${WRITE}; COMMIT`), [`run ${WRITE}`, "commit"]);
   await run(`${deferring}; BEGIN`);
   deepStrictEqual(await callsOf(`${WRITE}; ${deferring}; COMMIT`), [
@@ -361,17 +360,4 @@ Deno.test("Session passes a statement's signal, format and parameters along ever
   deepStrictEqual(node.transactions.map(({ options }) => options.signal), [signal, signal, signal]);
   await run("PRAGMA foreign_keys = OFF; PRAGMA foreign_keys; PRAGMA concurrent_transactions = ON");
   deepStrictEqual(node.writes.slice(1).map(({ statements }) => statements[0]?.parameters), [[7], [7]]);
-});
-
-Deno.test("Session lets the writer recognize a table rebuild that spans the statements of one request", async () => {
-  const rebuild = ["INSERT INTO u SELECT * FROM t", "DROP TABLE t"];
-  for (const isOneRequest of [true, false]) {
-    const { node, session, run } = recordedSession();
-    session.beginRequest();
-    for (const sql of rebuild) {
-      if (!isOneRequest) session.beginRequest();
-      await run(sql);
-    }
-    strictEqual(node.writes[1]!.statements[0]!.options?.looksRebuilt === true, isOneRequest);
-  }
 });

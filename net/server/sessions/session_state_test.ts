@@ -40,13 +40,6 @@ Deno.test("Session saves and restores each part of its state, and knows whether 
   deepStrictEqual([saved(session), session.hasOnlyCounters], [{}, false]);
 });
 
-Deno.test("Session saves a foreign key mode only if the client has chosen it", async () => {
-  const { session, run } = recordedSession({ foreignKeys: "guarded" });
-  deepStrictEqual(saved(session), {});
-  await run("PRAGMA foreign_keys = ON");
-  deepStrictEqual(saved(session), { foreignKeys: "on" });
-});
-
 Deno.test("a restored session never invents a counter that was not saved", async () => {
   const { node, session, run, callsOf } = recordedSession();
   session.restore({ counters: [0, "0"] });

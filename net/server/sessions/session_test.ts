@@ -89,24 +89,13 @@ Deno.test("Session: PRAGMA foreign_keys applies per client, including in transac
     await rejects(one.run("INSERT INTO b VALUES (10)"), sqliteCode(787));
   }));
 
-Deno.test("Session: after PRAGMA foreign_keys = OFF in a transaction, only statements that cascade fail", () =>
+Deno.test("Session: PRAGMA foreign_keys = OFF takes effect in a transaction, which then cannot orphan rows", () =>
   withClients(async (one) => {
-    await one.run(`CREATE TABLE a (id INTEGER PRIMARY KEY, up REFERENCES a ON DELETE SET NULL);
-      CREATE TABLE b (a REFERENCES a ON DELETE CASCADE ON UPDATE CASCADE);
-      CREATE TABLE tree (id INTEGER PRIMARY KEY, up REFERENCES tree ON DELETE CASCADE);
-      INSERT INTO a (id) VALUES (1), (2), (3); INSERT INTO b VALUES (1); INSERT INTO tree VALUES (1, NULL), (2, 1);
-      BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM a WHERE id = 2`);
-    const cascading = [
-      "DELETE FROM a",
-      "UPDATE a SET id = id + 5",
-      "REPLACE INTO a (id) VALUES (1)",
-    ];
-    for (const sql of cascading) await rejects(one.run(sql), /would change rows of b/, sql);
-    await rejects(one.run("DELETE FROM tree WHERE id = 1"), /would change rows of tree/);
-    deepStrictEqual(await one.run("DROP TABLE tree; COMMIT; SELECT id, a FROM a, b"), [[1, 1], [3, 1]]);
-    deepStrictEqual(await one.run("DELETE FROM a WHERE id = 1; SELECT a FROM b"), []);
-    await one.run("INSERT INTO b VALUES (3); BEGIN; PRAGMA foreign_keys = OFF; DROP TABLE a; COMMIT");
-    deepStrictEqual(await one.run("SELECT a FROM b"), [[3]]);
+    await one.run(`CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a REFERENCES a ON DELETE CASCADE);
+      INSERT INTO a VALUES (1); INSERT INTO b VALUES (1); BEGIN; PRAGMA foreign_keys = OFF; DELETE FROM a`);
+    await rejects(one.run("COMMIT"), sqliteCode(787));
+    deepStrictEqual(await one.run("INSERT INTO a VALUES (1); COMMIT; SELECT a FROM b"), [[1]]);
+    deepStrictEqual(await one.run("DELETE FROM a; SELECT a FROM b"), []);
   }));
 
 Deno.test("Session: PRAGMA defer_foreign_keys before BEGIN lasts until the next commit", () =>

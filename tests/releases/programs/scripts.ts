@@ -36,12 +36,14 @@ function script(name: string, statements: readonly string[]): Program {
 
 export const SCRIPT_PROGRAMS: readonly Program[] = [
   script("a script rebuilds a parent table", [
+    "PRAGMA foreign_keys = OFF",
     `CREATE TABLE author_new ${COLUMNS}`,
     "INSERT INTO author_new SELECT id, upper(name) FROM author",
     "DROP TABLE author",
     "ALTER TABLE author_new RENAME TO author",
   ]),
   script("a script swaps in a parent table with other rows", [
+    "DELETE FROM author",
     `CREATE TABLE author_new ${COLUMNS}`,
     "INSERT INTO author_new VALUES (1, 'Cy')",
     "DROP TABLE author",
@@ -50,6 +52,7 @@ export const SCRIPT_PROGRAMS: readonly Program[] = [
   ]),
   script("a script archives a parent table and starts again", [
     "CREATE TABLE archive AS SELECT * FROM author",
+    "DELETE FROM author",
     "DROP TABLE author",
     `CREATE TABLE author ${COLUMNS}`,
     "INSERT INTO author (name) VALUES ('Cy')",

@@ -157,7 +157,7 @@ export class PrivateDatabase implements Disposable {
   /** Completes the file and returns warnings about its data. Throws if the script left a transaction open. */
   finish(): string[] {
     if (this.#transactions.isExplicit) throw new Error("its last transaction has no COMMIT");
-    this.#foreignKeys.finishRebuilds();
+    this.#foreignKeys.finish();
     this.#transactions.endGroup();
     this.#createFirstPage();
     return this.#foreignKeys.warnings().map((warning) => visible(warning));

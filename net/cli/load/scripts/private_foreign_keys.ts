@@ -1,8 +1,6 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Control } from "../../../../core/sql_text/control.ts";
-import { CopiedTables, droppedTableOf } from "../../../../core/sql/rebuilds/evidence/copied_tables.ts";
-import { schemaStatementOf } from "../../../../core/sql_text/temporary_names.ts";
-import { RebuiltParents } from "../../../../core/sql/rebuilds/rebuilt_parents.ts";
+import { DroppedParents } from "../../../../core/sql_text/dropped_parents.ts";
 import { type Sqlite, textQueryOf } from "../../../client/native/native_sqlite.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";
@@ -43,19 +41,15 @@ export class PrivateForeignKeys {
   #hasReferences = false;
   #needsCheck = false;
   #insertedLength = 0;
-  /** A rebuild outside a transaction ends with the script, which is atomic. */
-  #isRebuildingOutside = false;
   /** The results of `SIDE_EFFECTS` by table, since the last schema change. */
   readonly #sideEffects = new Map<string, boolean>();
-  readonly #copies: CopiedTables;
-  readonly #rebuilt: RebuiltParents;
+  /** The whole script counts as one transaction, because the file is discarded after a failure. */
+  readonly #drops: DroppedParents;
 
   constructor(db: DatabaseSync, transactions: PrivateTransactions) {
     this.#db = db;
     this.#transactions = transactions;
-    const query = textQueryOf(db as unknown as Sqlite);
-    this.#copies = new CopiedTables(query);
-    this.#rebuilt = new RebuiltParents(query);
+    this.#drops = new DroppedParents(textQueryOf(db as unknown as Sqlite));
   }
 
   get areOn(): boolean {
@@ -70,10 +64,7 @@ export class PrivateForeignKeys {
 
   /** Applies `PRAGMA foreign_keys`. SQLite ignores it in a transaction, so it must not make a script fail there. */
   set(to: "on" | "off"): void {
-    if (!this.#transactions.isExplicit) {
-      if (to === "off") this.finishRebuilds();
-      this.#isOffOutside = to === "off";
-    }
+    if (!this.#transactions.isExplicit) this.#isOffOutside = to === "off";
     if (this.#isOffOutside && this.#isLateSwitch(to)) {
       this.#hasIgnoredSwitch = true;
       return;
@@ -90,30 +81,22 @@ export class PrivateForeignKeys {
       this.#enforce(this.areOn);
     }
     transactions.control(control, sql);
-    this.#copies.note(sql);
-    if (!transactions.isExplicit && !this.#isRebuildingOutside) this.finishRebuilds();
+    this.#drops.noteControl(sql);
   }
 
-  /** Applies the actions for the rows that a rebuild has left without a parent. No transaction of the script's may be open. */
-  finishRebuilds(): void {
-    if (this.#rebuilt.isEmpty) return;
-    // The commit reports any deferred violation, which an action could otherwise hide.
-    this.#transactions.endGroup();
-    this.#enforce(true);
-    this.#rebuilt.finish((sql, parameters) => this.#db.prepare(sql).run(...parameters));
-    this.#isRebuildingOutside = false;
+  /** @throws NodeError if the script has dropped a table that rows still refer to */
+  finish(): void {
+    this.#drops.beforeCommit();
   }
 
   /** Calls `run`, which runs the write `sql`, in a transaction with the enforcement that the write needs. */
   write(sql: string, keyword: string, run: () => void): void {
-    const dropped = keyword === "DROP" && this.#setting === "on" ? droppedTableOf(sql) : undefined;
-    const isRebuild = dropped !== undefined && this.#copies.has(dropped) && this.#rebuilt.add(dropped);
-    this.#isRebuildingOutside ||= isRebuild && !this.#transactions.isExplicit;
-    if (this.#setting !== "on") this.#rebuilt.forbidActions();
+    const isRebuild = this.#drops.beforeWrite(sql, this.#setting === "on");
     this.#write(sql, keyword, isRebuild, run);
-    this.#copies.note(sql, keyword);
-    const { name, other } = keyword === "ALTER" && schemaStatementOf(sql) || {};
-    if (name !== undefined && other !== undefined) this.#rebuilt.noteRename(name, other.name);
+    this.#drops.afterWrite(
+      sql,
+      () => ({ changes: Number(this.#db.prepare("SELECT changes() AS n").get()!.n) }),
+    );
   }
 
   #write(sql: string, keyword: string, isRebuild: boolean, run: () => void): void {

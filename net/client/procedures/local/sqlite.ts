@@ -5,12 +5,12 @@ import { tableUsesOf } from "../../../../core/sql_text/table_uses.ts";
 import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";
 import { NativeAdditions } from "../../native/native_additions.ts";
 import { nativeArguments } from "../../native/native_parameters.ts";
-import { explainIn, rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
+import { opcodesOf, rowsOf, type Sqlite, type SqliteValue, textQueryOf } from "../../native/native_sqlite.ts";
 import { shiftTotalChanges, unshiftedName } from "../../scripts/last_write.ts";
 import { fromBase64, toBase64 } from "../../values/json_values.ts";
 import { requireOneStatement } from "./local_checks.ts";
 import { forDeletedFile, openLocalFile, openSqlite } from "./local_file.ts";
-import { LocalRebuilds } from "./local_rebuilds.ts";
+import { requireUnreferenced, runWithoutActions } from "./local_rebuilds.ts";
 import { overrideSqlClock } from "./sql_clock.ts";
 import { hasKeywords } from "../../../../core/sql_text/keywords.ts";
 
@@ -57,7 +57,6 @@ export class LocalSqlite {
   readonly #isDeleted: boolean;
   /** The connection that runs statements. */
   #current: Connection;
-  readonly #rebuilds: LocalRebuilds;
   /** The connection that evaluates date and time functions once `follow` has been called. */
   #originals: Sqlite | undefined;
   /** The current time in SQL, which is constant during a statement. */
@@ -72,7 +71,6 @@ export class LocalSqlite {
     this.#isDeleted = isDeleted;
     this.#current = this.#main = { db: main, additions: new NativeAdditions(main) };
     this.#reader = reader && { db: reader };
-    this.#rebuilds = new LocalRebuilds(textQueryOf(main), explainIn(main));
   }
 
   get #db(): Sqlite {
@@ -154,9 +152,9 @@ export class LocalSqlite {
   run({ sql, params = [] }: LocalStatement): LocalResult {
     requireOneStatement(sql);
     this.#statementMs = undefined;
-    if (!this.isInTransaction) this.#rebuilds.reset();
     try {
-      return this.#rebuilds.run(sql, () => this.#additions.run(sql, (text) => this.#run(text, params)));
+      requireUnreferenced(textQueryOf(this.#main.db), sql);
+      return this.#additions.run(sql, (text) => this.#run(text, params));
     } catch (error) {
       throw error instanceof NodeError ? error : toNodeError(error);
     }
@@ -164,7 +162,7 @@ export class LocalSqlite {
 
   /** Like `run`, for a statement that expects foreign keys to be off. After an error, the caller must roll back. */
   runWithoutActions(statement: LocalStatement): LocalResult {
-    return this.#rebuilds.runWithoutActions(statement.sql, () => this.run(statement));
+    return runWithoutActions(textQueryOf(this.#main.db), statement.sql, () => this.run(statement));
   }
 
   #run(sql: string, params: unknown): LocalResult {
@@ -215,7 +213,7 @@ export class LocalSqlite {
     if (schema.some((text) => callsChanges(text) || /^fts[34]$/.test(virtualTableOf(text)?.module ?? ""))) {
       return false;
     }
-    return !callsCounter(sql) && !explainIn(this.#db)({ sql })?.some(({ opcode }) => opcode === "VUpdate");
+    return !callsCounter(sql) && !opcodesOf(this.#db, sql).includes("VUpdate");
   }
 
   /** Runs a write in a savepoint, because SQLite does not undo it after every error. */
@@ -267,7 +265,6 @@ export class LocalSqlite {
 
   #begin(): readonly [commit: string, undo: string] {
     const isNested = this.isInTransaction;
-    if (!isNested) this.#rebuilds.reset();
     this.#db.exec(isNested ? "SAVEPOINT _walraft_local" : "BEGIN IMMEDIATE");
     return isNested
       ? ["RELEASE _walraft_local", "ROLLBACK TO _walraft_local; RELEASE _walraft_local"]
@@ -277,7 +274,6 @@ export class LocalSqlite {
   #undo(undo: string, error: unknown): NodeError {
     // Some errors roll back the transaction automatically.
     if (this.isInTransaction) this.#db.exec(undo);
-    this.#rebuilds.noteFailure();
     return error instanceof NodeError ? error : toNodeError(error);
   }
 

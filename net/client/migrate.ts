@@ -16,6 +16,12 @@ import {
 import { warningOfStoredCall } from "../../core/sql/everyday/schema_calls.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { startOfStatement } from "../../core/sql_text/sql_tokens.ts";
+import {
+  lostTriggersOf,
+  mayLoseTriggers,
+  SELECT_TRIGGERS,
+  type StoredTrigger,
+} from "../../core/sql_text/lost_triggers.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
@@ -101,6 +107,12 @@ export async function migrate(
     if (applied[i] === undefined) {
       const statements = step.statements();
       try {
+        await requireTriggers(
+          db,
+          statements,
+          () => steps.slice(i + 1).flatMap((each) => each.statements()),
+          options,
+        );
         const own = [CREATE_MIGRATIONS, { sql: ADD_MIGRATION, params: [i + 1, text] }];
         await runMigration(db, [...own, ...statements], options);
         onApplied(i + 1);
@@ -115,6 +127,28 @@ export async function migrate(
     }
     if (!isSameMigration(applied[i]?.sql, text)) throw await changed(db, i + 1, applied[i], text, options);
   }
+}
+
+/**
+ * Rejects a migration whose table rebuild loses a trigger.
+ * @param later returns the statements of the later migrations, which may create or drop that trigger
+ */
+export async function requireTriggers(
+  db: Database,
+  statements: readonly MigrationStatement[],
+  later: () => readonly MigrationStatement[],
+  options: MigrateOptions = {},
+): Promise<void> {
+  const sqlOf = (each: MigrationStatement): string => typeof each === "string" ? each : each.sql;
+  const texts = statements.map(sqlOf);
+  if (!mayLoseTriggers(texts)) return;
+  const triggers = await db.query<StoredTrigger>(SELECT_TRIGGERS, [], { ...options, level: "linearizable" })
+    .then(
+      ({ rows }) => rows,
+      (error) => isWalraftError(error, "database_not_found") ? [] : Promise.reject(error),
+    );
+  const problem = lostTriggersOf(triggers, texts, () => later().map(sqlOf));
+  if (problem !== undefined) throw invalidArgument(problem);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Orders and applies migration files, including Flyway's files that are not versioned migrations. */
 import { messageOf } from "../../../core/base/thrown.ts";
 import { isSameMigration } from "../../../core/sql/procedures/built_in/migration_table.ts";
-import { migrate, readApplied, runMigration, toSteps } from "../../client/migrate.ts";
+import { migrate, readApplied, requireTriggers, runMigration, toSteps } from "../../client/migrate.ts";
 import { forwardStatements } from "../../client/migration_script.ts";
 import { type Database, isWalraftError, WalraftError } from "../../client/mod.ts";
 import type { MigrateOptions } from "../../client/values/row_types.ts";
@@ -114,6 +114,7 @@ async function applyIfChanged(
       params: [found!.next, name, sql],
     };
     const statements = forwardStatements([sql], (warning) => onNote(`${name}: warning: ${warning}`));
+    await requireTriggers(db, statements, () => [], call);
     try {
       await runMigration(db, [...statements, record], call);
       return true;

@@ -2,7 +2,7 @@
 import { type MigrationConfig, readMigrationFiles } from "drizzle-orm/migrator";
 import { foreignKeysSwitch } from "../../../core/sql_text/foreign_keys_switch.ts";
 import type { Database } from "../database.ts";
-import { placed, runMigration } from "../migrate.ts";
+import { placed, requireTriggers, runMigration } from "../migrate.ts";
 import { forwardStatements } from "../migration_script.ts";
 import { isWalraftError } from "../walraft_error.ts";
 import { historyV0, historyV1 } from "./drizzle_history.ts";
@@ -26,7 +26,12 @@ export async function migrate(
       foreignKeysSwitch(String(each)) === "on" ? "PRAGMA foreign_keys = OFF" : each
     );
     const record = history.record(migration);
+    const later = () =>
+      migrations.slice(i + 1).filter((each) => history.isPending(each)).flatMap(({ sql }) =>
+        forwardStatements(sql)
+      );
     try {
+      await requireTriggers(db, statements, later);
       await runMigration(db, [history.create, record, ...statements], { foreignKeys: "off" }, record);
     } catch (error) {
       const isLate = isWalraftError(error, "constraint_failed") && error.details.statement_index === 1;

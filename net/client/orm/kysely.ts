@@ -18,6 +18,7 @@ import {
   type TransactionSettings,
 } from "kysely";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
+import { SELECT_TRIGGERS, type StoredTrigger, TriggerWatch } from "../../../core/sql_text/lost_triggers.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import { READS_AHEAD } from "../calls/read_ahead.ts";
@@ -86,9 +87,14 @@ export async function transactionWithReruns<Tables, T>(
   return await database.transaction(run, options);
 }
 
+/** The statement with which Kysely records a migration. The table's name is configurable. */
+const RECORDS_MIGRATION = /^insert into \S+ \("name", "timestamp"\) values/;
+
 /** Holds at most one transaction, and no socket. */
 class Connection implements DatabaseConnection {
-  isMigrating = false;
+  #isMigrating = false;
+  /** Set while the migrator's transaction is open. */
+  #triggers: TriggerWatch | undefined;
   readonly database: Database;
   /** A transaction that Kysely began. */
   #own: ExplicitTransaction | undefined;
@@ -103,6 +109,17 @@ class Connection implements DatabaseConnection {
 
   constructor(database: Database) {
     this.database = database;
+  }
+
+  async startMigrating(): Promise<void> {
+    this.#isMigrating = true;
+    await this.#watchTriggers();
+  }
+
+  /** Depending on its version, Kysely begins its transaction before or after it takes the migration lock. */
+  async #watchTriggers(): Promise<void> {
+    if (!this.#isMigrating || this.#own === undefined) return;
+    this.#triggers = new TriggerWatch((await this.#own.query<StoredTrigger>(SELECT_TRIGGERS)).rows);
   }
 
   release(): void {
@@ -162,13 +179,15 @@ class Connection implements DatabaseConnection {
   ): Promise<QueryResult<Row>> {
     if (this.#mayBeLate) await this.#rejectIfLate();
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
-    const mode = this.isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
+    const mode = this.#isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
     const text = mode === undefined ? sql : modeStatement(mode);
     const { rows, columns, changes, lastInsertRowid } = await this.#target.run<Row & object>(
       text,
       parameters as SqlParameters,
       signal && { signal },
     );
+    this.#triggers?.note(sql);
+    if (this.#triggers !== undefined && RECORDS_MIGRATION.test(sql)) this.#triggers.endMigration();
     if (query.kind === "SelectQueryNode" || (columns.length > 0 && isRead(sql))) return { rows };
     return { rows, numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
   }
@@ -206,11 +225,19 @@ class Connection implements DatabaseConnection {
     return this.#logAs("begin", async () => {
       if (this.#attempt !== undefined) return;
       const mode = accessMode === "read only" ? "read" : "immediate";
-      this.#own = await this.database.begin({ mode, ...this.isMigrating && { timeoutMs: LONGEST_MS } });
+      this.#own = await this.database.begin({ mode, ...this.#isMigrating && { timeoutMs: LONGEST_MS } });
+      await this.#watchTriggers();
     });
   }
 
   async end(how: "commit" | "rollback"): Promise<void> {
+    this.#triggers?.endMigration();
+    const problem = this.#triggers?.problem;
+    this.#triggers = undefined;
+    // Kysely rolls back after this error.
+    if (how === "commit" && problem !== undefined) {
+      throw invalidArgument(`Cannot apply the migrations: ${problem}`);
+    }
     // After a failure, the ended transaction stays in place, so that late statements cannot autocommit.
     await this.#logAs(how, async () => await this.#own?.[how]());
     this.#own = undefined;
@@ -265,7 +292,7 @@ class Adapter extends SqliteAdapter {
   }
 
   override async acquireMigrationLock(pinned: Kysely<unknown>): Promise<void> {
-    (await connectionOf(pinned)).isMigrating = true;
+    await (await connectionOf(pinned)).startMigrating();
   }
 }
 

@@ -10,6 +10,12 @@ import {
   migrationList,
   MODULES_WITH_SHARED_LIST,
 } from "./migration_table.ts";
+import {
+  lostTriggersOf,
+  mayLoseTriggers,
+  SELECT_TRIGGERS,
+  type StoredTrigger,
+} from "../../../sql_text/lost_triggers.ts";
 import type { ModuleHost, SystemTables, UserStatement } from "./built_in.ts";
 
 export interface ModuleMigration {
@@ -46,6 +52,7 @@ export function applyMigrations(
         throw new NodeError("procedure_failed", String(problem), { migration: number });
       }
       if (warning !== undefined) tables.warn(`migration ${number}: ${warning}`);
+      requireTriggers(number, migrations, tables);
       applyOne(list, number, text, statements, host);
       for (const stored of statements.flatMap(({ sql }) => warningOfStoredCall(sql) ?? [])) {
         tables.warn(`migration ${number}: ${stored}`);
@@ -57,6 +64,17 @@ export function applyMigrations(
     }
   }
   return count;
+}
+
+/** @throws NodeError if a table rebuild in the migration loses a trigger */
+function requireTriggers(number: number, migrations: readonly ModuleMigration[], tables: SystemTables): void {
+  const sqlOf = ({ statements }: ModuleMigration): string[] => statements.map(({ sql }) => sql);
+  const texts = sqlOf(migrations[number - 1]!);
+  if (!mayLoseTriggers(texts)) return;
+  const triggers = tables.all(SELECT_TRIGGERS) as unknown as readonly StoredTrigger[];
+  const problem = lostTriggersOf(triggers, texts, () => migrations.slice(number).flatMap(sqlOf));
+  if (problem === undefined) return;
+  throw new NodeError("bad_request", `Cannot apply migration ${number}: ${problem}`, { migration: number });
 }
 
 /**

@@ -109,6 +109,57 @@ const JAVASCRIPT: Cases = {
   "a dbmate file without OFF": migrateFile(`-- migrate:up\n${textOf(BARE)}-- migrate:down\n`),
 };
 
+/** Sends each statement in its own request on one stream, as a driver with real connections does. */
+function replay(...statements: readonly string[]): Cases[string] {
+  return async ({ url }) => {
+    let baton: string | null = null;
+    for (const sql of statements) {
+      const body: string = JSON.stringify({ baton, requests: [{ type: "execute", stmt: { sql } }] });
+      const response = await (await fetch(`${url}v2/pipeline`, { method: "POST", body })).json();
+      equal(response.results[0].error, undefined, sql);
+      baton = response.baton;
+    }
+  };
+}
+
+const NEW_OWNER = BARE[0]!.replace("next", "owner");
+
+/** These follow each tool's known sequence of statements. */
+const REPLAYED: Cases = {
+  "Django": replay(
+    OFF,
+    "PRAGMA foreign_keys",
+    "BEGIN",
+    ...BARE,
+    "PRAGMA foreign_key_check",
+    "COMMIT",
+    FULL.at(-1)!,
+  ),
+  "GORM": replay("PRAGMA foreign_keys", OFF, "BEGIN", ...BARE, "COMMIT", FULL.at(-1)!),
+  "Rails": replay(
+    "BEGIN IMMEDIATE",
+    "PRAGMA defer_foreign_keys = ON",
+    OFF,
+    'CREATE TEMPORARY TABLE "aowner" (id INTEGER PRIMARY KEY, name TEXT)',
+    'INSERT INTO "aowner" ("id", "name") SELECT "id", "name" FROM "owner"',
+    'DROP TABLE "owner"',
+    NEW_OWNER,
+    'INSERT INTO "owner" ("id", "name") SELECT "id", "name" FROM "aowner"',
+    'DROP TABLE "aowner"',
+    "PRAGMA defer_foreign_keys = 0",
+    "PRAGMA foreign_keys = 1",
+    "COMMIT",
+  ),
+  "a dump of the sqlite3 shell": ({ url }) =>
+    withLibsql(
+      { url },
+      (client) =>
+        client.executeMultiple(
+          textOf([OFF, "BEGIN TRANSACTION", "DROP TABLE owner", NEW_OWNER, ROWS[0]!, "COMMIT"]),
+        ),
+    ),
+};
+
 function drizzleCases(project: string): Cases {
   const migrationsFolder = `${project}/both`;
   return {
@@ -206,7 +257,7 @@ Deno.test("migration tools keep the rows that refer to a rebuilt table", async (
       });
     }
   };
-  await check({ ...JAVASCRIPT, ...alembic, ...go }, ({ db }) => db.batch(TABLES));
+  await check({ ...JAVASCRIPT, ...REPLAYED, ...alembic, ...go }, ({ db }) => db.batch(TABLES));
   await check(
     drizzleCases(project),
     ({ url }) =>

@@ -121,6 +121,12 @@ export const DIFFERENCES: readonly Difference[] = [
       usesOutlived(step) && /temporary|no such (table|view)|doesn't exist/i.test(message),
     diverges: (step) => CREATES_TEMPORARY.test(step.sql) && usesOutlived(step),
   },
+  // mysql.md: as in MySQL, a referenced table cannot be dropped while foreign keys are checked.
+  {
+    entries: ["mysql"],
+    rejects: ({ sql }, message) =>
+      sql.startsWith("DROP TABLE p") && /referenced by a foreign key/.test(message),
+  },
   // mysql.md: transaction control follows MySQL, which accepts more, commits before a schema change, and keeps
   // temporary tables after ROLLBACK. Like MySQL, it rejects an unclosed comment and the drop of a referenced table.
   {

@@ -4,8 +4,6 @@ import type { Aged } from "./calls.ts";
 
 export interface RelayedRequest extends Pick<HttpRequest, "version" | "method" | "path" | "query"> {
   readonly id: number;
-  /** The ID of the first relayed request on the same connection. */
-  readonly connectionId?: number | undefined;
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** A body that is not in memory is read with `readBody`. */
   readonly body: Uint8Array | { readonly length: number | undefined };
@@ -23,8 +21,6 @@ export interface RelayServer {
   relay(request: RelayedRequest): Promise<RelayedResponse>;
   /** Reports that the client has disconnected. */
   abort(id: number): void;
-  /** See `RequestConnection.onClose`. */
-  connectionClosed(given: { readonly connectionId: number; readonly wasDropped: boolean }): void;
   readResponse(id: number): Promise<Uint8Array | undefined>;
   endResponse(id: number): Promise<void>;
   /** Runs the upgraded protocol until the connection ends. */

@@ -1,13 +1,7 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import type { Channel } from "../../../core/service/channel.ts";
-import type {
-  HttpHandler,
-  HttpRequest,
-  HttpResponse,
-  RequestConnection,
-  UpgradedConnection,
-} from "../http/http_message.ts";
+import type { HttpHandler, HttpRequest, HttpResponse, UpgradedConnection } from "../http/http_message.ts";
 import { commitTimeOf } from "./calls.ts";
 import type { RelayClient, RelayServer } from "./relay_calls.ts";
 
@@ -26,7 +20,6 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
     const body = given instanceof Uint8Array ? given : { length: given.length };
     const relayed = await main().call("relay", {
       id,
-      connectionId: request.connection && idOf(request.connection, id, main),
       version,
       method,
       path,
@@ -80,16 +73,6 @@ export function relayClient(main: () => Main, clock: Clock): { handler: HttpHand
     close: (id) => open.get(id)?.connection?.close(),
   };
   return { handler, methods };
-}
-
-const CONNECTION_IDS = new WeakMap<RequestConnection, number>();
-
-/** Returns `RelayedRequest.connectionId`, and notifies the main process when the connection closes. */
-function idOf(connection: RequestConnection, requestId: number, main: () => Main): number {
-  const connectionId = CONNECTION_IDS.get(connection) ?? requestId;
-  CONNECTION_IDS.set(connection, connectionId);
-  connection.onClose ??= (wasDropped) => main().notify("connectionClosed", { connectionId, wasDropped });
-  return connectionId;
 }
 
 /** Socket errors are routine, so they must not reach the channel as internal errors. */

@@ -2,12 +2,7 @@ import { Abort } from "../../../core/base/async/abort.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EndOfTurn } from "../../../core/base/ports.ts";
 import type { Channel } from "../../../core/service/channel.ts";
-import {
-  type HttpHandler,
-  type HttpResponse,
-  isStream,
-  type RequestConnection,
-} from "../http/http_message.ts";
+import { type HttpHandler, type HttpResponse, isStream } from "../http/http_message.ts";
 import { withCommitAge } from "./calls.ts";
 import type { RelayClient, RelayedRequest, RelayedResponse, RelayServer } from "./relay_calls.ts";
 
@@ -25,7 +20,6 @@ export class RelayedRequests {
   readonly #deps: RelayDeps;
   /** The requests in progress. Only streams and upgrades stay here after they have a response. */
   readonly #open = new Map<number, { readonly signal: Abort; response?: HttpResponse }>();
-  readonly #connections = new Map<number, RequestConnection>();
   #isClosed = false;
 
   constructor(app: HttpHandler, child: () => Child, deps: RelayDeps) {
@@ -38,10 +32,6 @@ export class RelayedRequests {
     relay: (request) => this.#relay(request),
     // A client that half-closes its socket after the request still gets the result of an inline query.
     abort: (id) => this.#deps.endOfTurn(() => this.#open.get(id)?.signal.abort()),
-    connectionClosed: ({ connectionId, wasDropped }) => {
-      this.#connections.get(connectionId)?.onClose?.(wasDropped);
-      this.#connections.delete(connectionId);
-    },
     readResponse: async (id) => {
       // A failed stream only cuts the connection off, as it does in the main process.
       const result = await this.#chunksOf(id)?.next().catch(() => undefined);
@@ -55,14 +45,13 @@ export class RelayedRequests {
   /** Ends all requests after the serving process has exited. */
   close(): void {
     this.#isClosed = true;
-    for (const connection of this.#connections.values()) connection.onClose?.(true);
     for (const [id, { signal, response }] of this.#open) {
       signal.abort();
       if (response !== undefined) void this.#end(id);
     }
   }
 
-  async #relay({ id, connectionId, headers, body, ...head }: RelayedRequest): Promise<RelayedResponse> {
+  async #relay({ id, headers, body, ...head }: RelayedRequest): Promise<RelayedResponse> {
     const child = this.#child();
     const signal = new Abort();
     this.#open.set(id, { signal });
@@ -70,7 +59,6 @@ export class RelayedRequests {
       await child.call("readBody", { id, pauseMsMax }) ?? null;
     const response = await this.#app({
       ...head,
-      connection: connectionId === undefined ? undefined : this.#connectionOf(connectionId),
       headers: new Map(headers),
       body: body instanceof Uint8Array ? body : { length: body.length, read },
       signal,
@@ -85,12 +73,6 @@ export class RelayedRequests {
       body: isStream(sent) ? { length: sent.length, pauseMsMax: sent.pauseMsMax } : sent,
       isUpgrade: upgrade !== undefined,
     };
-  }
-
-  #connectionOf(id: number): RequestConnection {
-    const connection = this.#connections.get(id) ?? {};
-    this.#connections.set(id, connection);
-    return connection;
   }
 
   #chunksOf(id: number): AsyncIterator<Uint8Array> | undefined {

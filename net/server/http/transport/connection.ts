@@ -23,7 +23,6 @@ import {
   type HttpRequest,
   type HttpResponse,
   isStream,
-  type RequestConnection,
 } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
@@ -255,7 +254,6 @@ export class HttpConnection implements ServedConnection {
       head,
       this.#deps.clock.nowMs(),
       this.#admit,
-      io.isClosed ? undefined : io,
     );
     io.onEnded = () => request.abort();
     if (head.framing !== "chunked" && head.framing <= io.end - io.start) {
@@ -340,13 +338,11 @@ class ConnectionRequest extends Abort implements HttpRequest {
   readonly headers: ReadonlyMap<string, string>;
   readonly arrivedMs: Milliseconds;
   readonly admit: () => void;
-  readonly connection: RequestConnection | undefined;
   body: Uint8Array | BodyReader = NO_BODY;
   isBodyRead = false;
 
-  constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void, connection?: RequestConnection) {
+  constructor(head: RequestHead, arrivedMs: Milliseconds, admit: () => void) {
     super();
-    this.connection = connection;
     this.arrivedMs = arrivedMs;
     this.version = head.version;
     this.admit = admit;

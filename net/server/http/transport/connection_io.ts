@@ -38,8 +38,6 @@ export class ConnectionIo {
   end = 0;
   /** Whether the client has finished sending or has disconnected. */
   hasEnded = false;
-  /** See `RequestConnection`. */
-  onClose?: (wasDropped: boolean) => void;
   /** Called once when `hasEnded` becomes true. */
   onEnded: (() => void) | undefined;
 
@@ -156,7 +154,6 @@ export class ConnectionIo {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.onClose?.(!this.hasEnded);
     closeSocket(this.#stream);
     this.#end();
   }

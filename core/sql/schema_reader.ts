@@ -3,8 +3,7 @@ import type { EngineStatement } from "./engine.ts";
 export type SchemaRow = Pick<EngineStatement, "columnText" | "columnInteger">;
 
 /**
- * The part of `SqlSession` that looks up the schema. Code that needs nothing else also runs on native SQLite, in
- * the CLI and in the client's `local()`.
+ * The part of `SqlSession` that looks up the schema. Code that needs nothing else also runs on native SQLite, in the CLI.
  */
 export interface SchemaReader {
   examine<T>(

@@ -163,7 +163,7 @@ export async function runMigration(
 ): Promise<void> {
   const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
   const script = statements.map(toScriptStatement);
-  // Only a node's response to a batch has these warnings, and a migration may run in a stream or in `local()`.
+  // Only a node's response to a batch has these warnings, and a migration may run in a stream.
   const expected = script.flatMap(({ text }) => warningOfStoredCall(text) ?? []);
   const runner = new ScriptRunner(new ScriptConnection(db), rules, {
     onCommit: ({ warnings = [] }) =>

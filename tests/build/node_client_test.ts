@@ -1,4 +1,4 @@
-/** Runs `node_client/transports.mjs` with the installed package, because the pool transport needs Node.js. */
+/** Runs programs of `node_client/` with the installed package, for the parts that depend on Node.js. */
 import { isNodeMissing, nodeProject, run } from "./node_project.ts";
 
 for (const node of ["node", "node-newest"] as const) {
@@ -6,5 +6,10 @@ for (const node of ["node", "node-newest"] as const) {
     `both transports handle faults, proxies, mocks and tracing alike (${node})`,
     { ignore: await isNodeMissing(node) },
     async () => await run(await nodeProject(), node, "transports.mjs"),
+  );
+  Deno.test(
+    `local() runs a node's code (${node})`,
+    { ignore: await isNodeMissing(node) },
+    async () => await run(await nodeProject(), node, "local.mjs"),
   );
 }

@@ -26,7 +26,6 @@ const CONNECTIONS: readonly EntryName[] = ["terminal", "libsql", "dqlite", "mysq
 const SEQUENCES: readonly EntryName[] = ["libsql-sequence", "dqlite-sequence"];
 const REQUESTS: readonly EntryName[] = ["batch", "line"];
 const MODULES: readonly EntryName[] = ["module", "local-module"];
-const LOCAL: readonly EntryName[] = ["local-migrate", "local-module"];
 const MIGRATIONS: readonly EntryName[] = ["migrate", "local-migrate", ...MODULES];
 export const CONTROL = /^(BEGIN|START|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)\b/i;
 export const CREATES_TEMPORARY = /^CREATE (TEMP|TABLE temp\.)/;
@@ -73,14 +72,9 @@ export const DIFFERENCES: readonly Difference[] = [
       !isInTransaction && sql.startsWith("PRAGMA foreign_keys") &&
       /Cannot turn foreign keys off/.test(message),
   },
-  // testing.md: a local database cannot switch foreign keys inside a transaction.
-  {
-    entries: LOCAL,
-    rejects: ({ sql }, message) => /^(DROP|DELETE|REPLACE)/.test(sql) && /local database/.test(message),
-  },
   // reference/modules.md: a module's migration cannot have savepoints.
   {
-    entries: ["module"],
+    entries: MODULES,
     rejects: ({ sql }, message) => /^(SAVEPOINT|RELEASE|ROLLBACK TO)/.test(sql) && /SAVEPOINT/.test(message),
   },
   // foreign-keys.md: with foreign keys off, a batch still cannot orphan rows.

@@ -23,8 +23,8 @@ const RENAME_FIRST = [
 ];
 const ALL_CHILDREN = /^c\(11:1 12:2\)/;
 const REQUESTS: readonly EntryName[] = ["batch", "line"];
-/** MySQL commits before each schema change, and `local()` rejects these rebuilds. */
-const UNABLE: readonly EntryName[] = ["mysql", "local-migrate", "local-module"];
+/** MySQL commits before each schema change. */
+const UNABLE: readonly EntryName[] = ["mysql"];
 
 Deno.test("every entry point keeps the rows that refer to a rebuilt table", async (test) => {
   await using node = new ScriptNode(await WireNode.start());

@@ -84,6 +84,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/common/tcp/": "net/peer/ cluster/arrival cluster/member_tls cluster/tls clients/tls",
   "net/console/": "clients/console cluster/browser_calls",
   "net/embedded/": "embedded/",
+  "net/local/": "net/client/procedures/ build/node_client contracts/",
   "net/mount/": "mount/ cluster/mount_",
   "net/node/":
     "cluster/bootstrap cluster/limits cluster/serving_ cluster/shutdown clients/restarts embedded/",

@@ -91,15 +91,11 @@ Deno.test("an application's own function is never replaced in its index", async 
   file.function("text_casefold", { deterministic: true }, (_) => "own");
   file.exec("CREATE TABLE t (a); CREATE INDEX i ON t (text_casefold(a)); INSERT INTO t VALUES ('A')");
   file.close();
-  await ClientCluster.with(1, "SELECT 1", async (fixture) => {
-    await fixture.db.restore(Deno.readFileSync(path));
-    for (const db of [fixture.db, local({}, path)]) {
-      await rejects(db.execute("SELECT text_casefold('A')"), /calls its own function/);
-      await rejects(db.execute("INSERT INTO t VALUES ('B')"), /unknown function/);
-      equal((await db.first("SELECT a, uuid() FROM t"))?.a, "A");
-      db.close();
-    }
-  });
+  const db = local({}, path);
+  await rejects(db.execute("SELECT text_casefold('A')"), /calls its own function/);
+  await rejects(db.execute("INSERT INTO t VALUES ('B')"), /unknown function/);
+  equal((await db.first("SELECT a, uuid() FROM t"))?.a, "A");
+  db.close();
 });
 
 Deno.test("live queries and transactions treat a UUID like random()", () =>

@@ -1,7 +1,7 @@
 /** Keeps the everyday functions out of schemas, so that other SQLite programs can use the file. */
 import { tokensOf, unquote } from "../../sql_text/sql_tokens.ts";
 import { schemaStatementOf } from "../../sql_text/temporary_names.ts";
-import { EVERYDAY_FUNCTIONS } from "./everyday_functions.ts";
+import { EVERYDAY_FUNCTIONS } from "./everyday_signatures.ts";
 
 /** Selects the definitions that mention a function's name, for `rejectStoredCall`. */
 export const MENTIONING_DEFINITIONS =

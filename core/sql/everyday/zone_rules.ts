@@ -1,9 +1,7 @@
 /**
  * The offsets of named time zones. They come from one pinned data package, because the runtime's rules can be a year old.
- * The npm package contains this file bundled with that data, so the file must not import other project files.
  */
-// deno-lint-ignore no-import-prefix -- `local()` loads this file in projects that lack our import map.
-import data from "npm:moment-timezone@0.6.6/data/packed/latest.json" with { type: "json" };
+import data from "moment-timezone/data/packed/latest.json" with { type: "json" };
 
 /** The release of the IANA database, such as `2026f`. */
 export const ZONE_DATA_VERSION: string = data.version;

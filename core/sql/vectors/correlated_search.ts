@@ -91,7 +91,7 @@ function flattenedJoins(session: SchemaReader, tokens: Tokens): ("inner" | "left
   const has = (keyword: RegExp): boolean => tokens.some((token) => keyword.test(wordOf(token)));
   if (has(/^(?:right|full)$/)) return [];
   if (!has(/^left$/) || has(/^(?:distinct|union|intersect|except)$/)) return ["inner"];
-  // The SQLite of `local()` may be too old to flatten a virtual table into a left join.
+  // The CLI's native SQLite may be too old to flatten a virtual table into a left join.
   const [found] = session.examine(
     "SELECT count(value) FROM (SELECT 1) LEFT JOIN (SELECT value, json FROM temp.json_each) ON json = '[1]'",
     [],

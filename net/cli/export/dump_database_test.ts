@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { isMissing } from "../../../tests/support/installed_program.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { rowsOf, type Sqlite } from "../../client/native/native_sqlite.ts";
+import { rowsOf, type Sqlite } from "../load/native/native_sqlite.ts";
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import { buildNativeFile } from "../load/load_script.ts";
 import { openSource } from "../backup/source.ts";

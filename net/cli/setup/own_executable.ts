@@ -8,6 +8,7 @@ import { ownTarget } from "../packaging/targets.ts";
 /** The files in the npm package's program directory that the program does not read. */
 const STUB = "stub.sh";
 const LAUNCH = "launch.json";
+const LOCAL = "local.js";
 
 /**
  * Returns this program as one executable and the path to install it at, or undefined if it runs from source.
@@ -29,7 +30,7 @@ export async function ownExecutable(
     target: ownTarget(),
     runtime: Deno.readFileSync(Deno.execPath()),
     program: read(program),
-    assets: names.filter((name) => ![program, STUB, LAUNCH].includes(name)).map(read),
+    assets: names.filter((name) => ![program, STUB, LAUNCH, LOCAL].includes(name)).map(read),
     stub: Deno.readTextFileSync(join(directory, STUB)),
   };
   // npm may keep its own link in /usr/local/bin.

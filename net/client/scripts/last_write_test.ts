@@ -7,18 +7,17 @@ import { toScriptStatement } from "./script_statement.ts";
 
 const TRIGGER = "CREATE TRIGGER g AFTER INSERT ON t BEGIN UPDATE t SET a = -a WHERE rowid = new.rowid; END";
 
-Deno.test("total_changes() counts only a migration's own changes, on a node and in local()", () =>
-  ClientCluster.with(1, "CREATE TABLE other (a)", async ({ client }) => {
-    for (const db of [client.database("main"), local()]) {
-      await db.migrate([
-        `CREATE TABLE t (a); ${TRIGGER}; INSERT INTO t VALUES (1); CREATE TABLE seen AS SELECT total_changes()`,
-        "INSERT INTO seen VALUES (total_changes() + changes()); INSERT INTO seen VALUES (total_changes())",
-      ]);
-      const { columns, rows } = await db.query("SELECT * FROM seen", [], { rows: "arrays" });
-      deepEqual([columns, rows], [["total_changes()"], [[2], [0], [1]]]);
-      deepEqual((await db.query("SELECT total_changes() AS n")).rows, [{ n: 0 }]);
-    }
-  }));
+Deno.test("total_changes() counts only a migration's own changes", async () => {
+  const db = local();
+  await db.migrate([
+    `CREATE TABLE t (a); ${TRIGGER}; INSERT INTO t VALUES (1); CREATE TABLE seen AS SELECT total_changes()`,
+    "INSERT INTO seen VALUES (total_changes() + changes()); INSERT INTO seen VALUES (total_changes())",
+  ]);
+  const { columns, rows } = await db.query("SELECT * FROM seen", [], { rows: "arrays" });
+  deepEqual([columns, rows], [["total_changes()"], [[2], [0], [1]]]);
+  deepEqual((await db.query("SELECT total_changes() AS n")).rows, [{ n: 0 }]);
+  db.close();
+});
 
 Deno.test("total_changes() carries over between the batches of load, with the changes of triggers", () =>
   ClientCluster.with(1, "CREATE TABLE t (a)", async ({ client }) => {

@@ -187,7 +187,7 @@ async function sendWhole(
     return { ...(!options.dryRun && await stream.commit(options)), results };
   } catch (error) {
     if (!(error instanceof NoStreams) || options.dryRun) throw error;
-    // `local()` has no such streams, but accepts savepoints in a batch. A node rejects the whole batch.
+    // Behind a proxy without these routes, a script may still fit in one batch.
     return await sendBatch(database, requests, checksOrphans, options).catch((batchError) => {
       throw isWalraftError(batchError, "statement_refused") ? error : batchError;
     });

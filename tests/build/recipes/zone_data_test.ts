@@ -2,7 +2,7 @@
 import { strictEqual } from "node:assert/strict";
 
 Deno.test("the time zone data package is the newest one", async () => {
-  const source = Deno.readTextFileSync(new URL("../../../core/sql/everyday/zone_rules.ts", import.meta.url));
+  const source = Deno.readTextFileSync(new URL("../../../deno.json", import.meta.url));
   const { stdout } = await new Deno.Command("npm", {
     args: ["view", "moment-timezone", "version"],
     stderr: "inherit",

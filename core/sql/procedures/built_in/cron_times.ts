@@ -1,9 +1,5 @@
-/**
- * Evaluates cron expressions. This runs outside QuickJS, which has no time zone data. The npm package contains
- * this file bundled with its library, so the file may import only types from other project files.
- */
-// deno-lint-ignore no-import-prefix -- `local()` loads this file in projects that lack our import map.
-import { Cron, CronPattern } from "npm:croner@11.2.0";
+/** Evaluates cron expressions. This runs outside QuickJS, which has no time zone data. */
+import { Cron, CronPattern } from "croner";
 import type { ZoneRules } from "../../everyday/zone_rules.ts";
 
 /** Excludes the library's other kind of pattern, a single date and time. */

@@ -1,6 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-// deno-lint-ignore no-import-prefix -- this is how 0.13.0 computed due times
-import { Cron } from "npm:croner@11.2.0";
+import { Cron } from "croner";
 import { zoneRules } from "../../everyday/zone_rules.ts";
 import { nextCronTime } from "./cron_times.ts";
 import { dueTimeOf } from "./former_due_time.ts";

@@ -1,6 +1,6 @@
 import { DatabaseSync } from "node:sqlite";
-import { NativeAdditions } from "../../../client/native/native_additions.ts";
-import type { Sqlite } from "../../../client/native/native_sqlite.ts";
+import { NativeAdditions } from "../native/native_additions.ts";
+import type { Sqlite } from "../native/native_sqlite.ts";
 import { SQL_ADDITIONS } from "../../../node/sql_additions.ts";
 
 /**

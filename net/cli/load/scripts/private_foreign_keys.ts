@@ -1,7 +1,7 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Control } from "../../../../core/sql_text/control.ts";
 import { DroppedParents } from "../../../../core/sql_text/dropped_parents.ts";
-import { type Sqlite, textQueryOf } from "../../../client/native/native_sqlite.ts";
+import { type Sqlite, textQueryOf } from "../native/native_sqlite.ts";
 import { messageOf } from "../../../../core/base/thrown.ts";
 import type { PrivateTransactions } from "./private_transactions.ts";
 import { nameAt } from "./sql_names.ts";

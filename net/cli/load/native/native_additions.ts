@@ -1,30 +1,30 @@
-import type { AddedFunction, AddedFunctions } from "../../../core/sql/engine.ts";
-import { everydayFunction } from "../../../core/sql/everyday/everyday_functions.ts";
+import type { AddedFunction, AddedFunctions } from "../../../../core/sql/engine.ts";
+import { everydayFunction } from "../../../../core/sql/everyday/everyday_functions.ts";
 import {
   MENTIONING_DEFINITIONS,
   rejectAlteration,
   rejectStoredCall,
   withSchemaAdvice,
-} from "../../../core/sql/everyday/schema_calls.ts";
-import { FIND_KEYS } from "../../../core/sql/vectors/correlated_search.ts";
-import { IndexSearches } from "../../../core/sql/vectors/index_searches.ts";
+} from "../../../../core/sql/everyday/schema_calls.ts";
+import { FIND_KEYS } from "../../../../core/sql/vectors/correlated_search.ts";
+import { IndexSearches } from "../../../../core/sql/vectors/index_searches.ts";
 import {
   FORMER_REPORT_NAME,
   isRejection,
   REPORT_REJECTION,
   REPORTING_CHECK,
-} from "../../../core/sql/vectors/vector_check.ts";
-import { VECTOR_FUNCTIONS } from "../../../core/sql/vectors/vector_functions.ts";
-import { compileTranslation, rejectStoredVectorCall } from "../../../core/sql/vectors/vector_sql.ts";
+} from "../../../../core/sql/vectors/vector_check.ts";
+import { VECTOR_FUNCTIONS } from "../../../../core/sql/vectors/vector_functions.ts";
+import { compileTranslation, rejectStoredVectorCall } from "../../../../core/sql/vectors/vector_sql.ts";
 import {
   differentLengths,
   toVector,
   VECTOR_BYTES_MAX,
   VectorError,
   type VectorMetric,
-} from "../../../core/sql/vectors/vector_values.ts";
-import { kernelFor } from "../../../core/sql/wasm/vector_kernel.ts";
-import { keywordOf } from "../../../core/sql_text/statements.ts";
+} from "../../../../core/sql/vectors/vector_values.ts";
+import { kernelFor } from "../../../../core/sql/wasm/vector_kernel.ts";
+import { keywordOf } from "../../../../core/sql_text/statements.ts";
 import { MATH_FUNCTIONS, percentile, PERCENTILE_FUNCTIONS, type PercentileRow } from "./math_functions.ts";
 import { rowsOf, type Sqlite, type SqliteValue } from "./native_sqlite.ts";
 

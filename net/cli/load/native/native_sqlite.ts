@@ -1,9 +1,6 @@
-import type { TextQuery } from "../../../core/sql_text/table_references.ts";
+import type { TextQuery } from "../../../../core/sql_text/table_references.ts";
 
-/**
- * The part of `node:sqlite` that the client uses. Declaring it here keeps the package's types independent of
- * that module.
- */
+/** The part of `node:sqlite` that `load` uses, including what its type declarations lack. */
 export interface Sqlite {
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;

@@ -1,12 +1,14 @@
 import { deepEqual, throws } from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import {
   CORRELATED_SEARCHES,
   CORRELATED_SETUP,
   formatResult,
-} from "../../../tests/support/correlated_searches.ts";
-import { SqlDatabase } from "../../../tests/support/sql_database.ts";
-import { LocalSqlite } from "../procedures/local/sqlite.ts";
+} from "../../../../tests/support/correlated_searches.ts";
+import { SqlDatabase } from "../../../../tests/support/sql_database.ts";
 import { MATH_FUNCTIONS } from "./math_functions.ts";
+import { NativeAdditions } from "./native_additions.ts";
+import { rowsOf, type Sqlite } from "./native_sqlite.ts";
 
 const SETUP = [
   "CREATE TABLE n (x)",
@@ -29,13 +31,26 @@ const QUERIES = [
   "SELECT sql FROM sqlite_schema",
 ];
 
+function openNative() {
+  const db = new DatabaseSync(":memory:") as unknown as Sqlite;
+  const additions = new NativeAdditions(db);
+  const run = ({ sql }: { sql: string }) =>
+    additions.run(sql, (text) => ({
+      columns: db.prepare(text).columns().map(({ name }) => name),
+      rows: rowsOf(db, text).map((row) =>
+        row.map((value) => typeof value === "bigint" ? Number(value) : value)
+      ),
+    }));
+  return { run, close: () => db.close() };
+}
+
 Deno.test("native SQLite has a node's functions and returns the same results", async () => {
-  const [node, native] = [await SqlDatabase.open(), new LocalSqlite(":memory:")];
+  const [node, native] = [await SqlDatabase.open(), openNative()];
   node.batch(SETUP);
   for (const sql of SETUP) native.run({ sql });
   for (const sql of QUERIES) deepEqual(native.run({ sql }).rows, await node.rows(sql), sql);
   const sql = "SELECT DISTINCT name FROM pragma_function_list ORDER BY name";
-  const present = native.run({ sql }).rows.flat();
+  const present: unknown[] = native.run({ sql }).rows.flat();
   // These two functions are for debugging SQLite.
   deepEqual((await node.rows(sql)).flat().filter((name) => !present.includes(name)), [
     "sqlite_offset",
@@ -49,7 +64,7 @@ Deno.test("native SQLite has a node's functions and returns the same results", a
 });
 
 Deno.test("native SQLite runs correlated vector searches", () => {
-  const native = new LocalSqlite(":memory:");
+  const native = openNative();
   for (const sql of CORRELATED_SETUP) native.run({ sql });
   for (const [sql, expected] of CORRELATED_SEARCHES) {
     deepEqual(formatResult(native.run({ sql })), expected, sql);

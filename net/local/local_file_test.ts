@@ -73,7 +73,8 @@ test("a change by another connection during a transaction fails the transaction"
   await tx.run("UPDATE t SET v = 1");
   const rows = native(path, ROWS, "DELETE FROM t WHERE id > 1");
   await assert.rejects(tx.commit());
-  assert.deepEqual([native(path, ROWS), (await db.query(ROWS)).rows], [rows, rows]);
+  assert.deepEqual(native(path, ROWS), rows);
+  assert.deepEqual((await db.query(ROWS)).rows, rows);
   db.close();
 });
 

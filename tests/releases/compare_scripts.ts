@@ -10,8 +10,8 @@ import type { Versions } from "./release_node.ts";
 
 /** Shrinking takes far longer than finding a difference. */
 const SHRINKS_MAX = 3;
-/** Remove after 0.14: the `mysql` entry sets the `sqlite` dialect, under which 0.13.0 behaves differently. */
-const ENTRIES = ENTRY_NAMES.filter((name) => name !== "mysql");
+/** Remove after 0.14: in 0.13.0, `local()` had another engine, and the `mysql` entry's dialect had other rules. */
+const ENTRIES = ENTRY_NAMES.filter((name) => name !== "mysql" && !name.startsWith("local"));
 
 /**
  * Runs each script through one entry point, in turn.

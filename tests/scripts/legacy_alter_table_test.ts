@@ -24,8 +24,8 @@ const RENAME_FIRST = [
 Deno.test("legacy_alter_table lets scripts and transactions rebuild a table", async () => {
   await using node = new ScriptNode(await WireNode.start());
   await node.create();
-  // MySQL commits before each schema change, and a local database rejects these rebuilds.
-  for (const entry of ENTRY_NAMES.filter((name) => name !== "mysql" && !name.startsWith("local"))) {
+  // MySQL commits before each schema change.
+  for (const entry of ENTRY_NAMES.filter((name) => name !== "mysql")) {
     const enclose = (...body: string[]): string[] =>
       entry === "libsql" || entry === "dqlite" ? ["BEGIN;", ...body, "COMMIT;"] : body;
     for (

@@ -34,11 +34,15 @@ export function parseColumnChange(sql: string): ColumnChange | undefined {
       `ALTER COLUMN cannot rename ${column.text} to ${first.text}; repeat the column's name after TO, or use RENAME COLUMN`,
     );
   }
+  // SQLite 3.55 cannot rename a column that has one of the rowid's names.
+  const action = /^(?:rowid|_rowid_|oid)$/i.test(nameOf(column))
+    ? "ADD COLUMN walraft_stand_in"
+    : `RENAME COLUMN ${column.text} TO ${column.text}`;
   return {
     table: nameOf(table),
     column: nameOf(column),
     definition: sql.slice(first.start, last.end),
-    standIn: `ALTER TABLE ${schema}${table.text} RENAME COLUMN ${column.text} TO ${column.text}${rest}`,
+    standIn: `ALTER TABLE ${schema}${table.text} ${action}${rest}`,
   };
 }
 

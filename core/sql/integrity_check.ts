@@ -148,6 +148,7 @@ export class IntegrityCheck {
     if (kind === "collation") connection.addCollation(name, { compare: () => 1 });
     else {connection.addFunction(name, {
         isDeterministic: true,
+        isAllowedInSchema: true,
         place: "executor",
         run: () => null,
       }, () => false);}
@@ -167,7 +168,8 @@ export class IntegrityCheck {
 
   #judge(problem: string): boolean {
     const [, column] = COLUMN_PROBLEM.exec(problem) ?? [];
-    if (column === undefined) return problem === "ok";
+    // `quick_check` also reports the order of keys, which `#checkTable` has judged.
+    if (column === undefined) return problem === "ok" || KEY_PROBLEM.test(problem);
     return this.#query(VIRTUAL_COLUMN, [column]).some(([sql = ""]) => this.#standInsOf(sql).length > 0);
   }
 

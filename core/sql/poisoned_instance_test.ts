@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { batchJob, errorOf, job, queryJson, SqlDatabase } from "../../tests/support/sql_database.ts";
+import { ENGINE_NAMES } from "./engine.ts";
 import { DEFAULT_SESSION_LIMITS } from "./session_limits.ts";
 import { SqlSession } from "./sql_session.ts";
 import { ViewFiles } from "./view_files.ts";
@@ -93,11 +94,13 @@ Deno.test("an expression made too deep by nested views kills only its own instan
   assert.equal(database.execute("INSERT INTO t VALUES (1)").changes, 1);
 });
 
-Deno.test("a chain of common table expressions that overflows the stack is reported as too deep", async () => {
+Deno.test("a chain of common table expressions that cannot be compiled is reported as too deep", async () => {
   const steps = Array.from({ length: 10_000 }, (_, step) => `c${step + 1} AS (SELECT a FROM c${step})`);
   const chain = `WITH c0 AS (SELECT 1 AS a), ${steps} SELECT * FROM c${steps.length}`;
-  const database = await SqlDatabase.open();
-  await assert.rejects(database.rows(chain), { code: "sql_error", message: /nested too deeply/ });
+  for (const engine of ENGINE_NAMES) {
+    const database = await SqlDatabase.open({ engine });
+    await assert.rejects(database.rows(chain), { code: "sql_error", message: /nested too deep/ });
+  }
 });
 
 Deno.test("every kind of deep nesting causes an error without killing the instance", async () => {

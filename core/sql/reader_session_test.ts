@@ -277,7 +277,7 @@ Deno.test("the time limit applies while a single operation reads many pages", as
 Deno.test("the time limit applies while SQLite compiles deeply nested views", async () => {
   const database = await SqlDatabase.open();
   const views = ["CREATE VIEW v0 AS SELECT 1 AS a"];
-  for (let level = 1; level <= 7; level++) {
+  for (let level = 1; level <= 9; level++) {
     const below = `SELECT a FROM v${level - 1}`;
     views.push(`CREATE VIEW v${level} AS ${below} WHERE a IN (${below})`);
   }
@@ -285,7 +285,7 @@ Deno.test("the time limit applies while SQLite compiles deeply nested views", as
   const reader = await database.openReader({ progressOperations: 20 });
   database.clock.stepMs = 1;
   // The program itself is short, so only compilation can time out.
-  const job = { sql: "EXPLAIN QUERY PLAN SELECT 1 FROM v7 LIMIT 0", parameters: [], viewIndex: 1 };
+  const job = { sql: "EXPLAIN QUERY PLAN SELECT 1 FROM v9 LIMIT 0", parameters: [], viewIndex: 1 };
   const query = {
     ...job,
     deadlineMs: database.clock.nowMs() + 5,

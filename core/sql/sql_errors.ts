@@ -9,6 +9,9 @@ export const CORRUPT_INDEX = 779;
 const PATTERN_TOO_LONG = "LIKE or GLOB pattern too complex";
 /** A vector index created by 0.4.0 raises its errors as invalid JSON paths. */
 const VECTOR_INDEX_ERROR = /^bad JSON path: '(vector index.*)'$/;
+/** SQLite's own advice, to use single quotes, would turn the lost column into a string. */
+const QUOTED_COLUMN_LOST =
+  /^(error in (view|trigger) .* after .*: no such column: ".*") - should this be a string.*/s;
 
 export interface ExceededLimit {
   readonly name: string;
@@ -53,10 +56,17 @@ export function toSqlError(error: SqliteError, context: FailureContext): NodeErr
       if (error.resultCode === CORRUPT_INDEX) return indexOutdated(error, details);
       return new NodeError(
         "sql_error",
-        `Cannot run the statement: ${withSchemaAdvice(error.message.replace(VECTOR_INDEX_ERROR, "$1"))}`,
+        `Cannot run the statement: ${withSchemaAdvice(reworded(error.message))}`,
         details,
       );
   }
+}
+
+function reworded(message: string): string {
+  return message.replace(VECTOR_INDEX_ERROR, "$1").replace(
+    QUOTED_COLUMN_LOST,
+    "$1; change or drop that $2 first",
+  );
 }
 
 function indexOutdated({ message }: SqliteError, details: ErrorDetails): NodeError {

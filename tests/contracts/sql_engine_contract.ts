@@ -452,9 +452,10 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     const module = load();
     const { connection } = await openWriter(module);
     const { connection: other } = await openWriter(module);
+    // Each expression is within the limit on depth, but flattening the subqueries combines them.
     const steps = Array.from(
-      { length: 9_000 },
-      (_, step) => `c${step + 1} AS (SELECT a FROM c${step} GROUP BY a)`,
+      { length: 20 },
+      (_, step) => `c${step + 1} AS (SELECT a${"+1".repeat(990)} AS a FROM c${step})`,
     );
     const deep = `WITH c0 AS (SELECT 1 AS a), ${steps.join(", ")} SELECT * FROM c${steps.length}`;
     assert.throws(() => run(connection, deep), RangeError);

@@ -58,3 +58,25 @@ Deno.test("lookups in JSON and in LATERAL subqueries use indexes", async () => {
     }
   });
 });
+
+for (const engine of ["sqlite-wasm", "wa-sqlite"] as const) {
+  Deno.test(`the JSON of a subquery stays nested in queries, views and triggers on ${engine}`, async () => {
+    await withClient(async (client) => {
+      const ids = "(SELECT JSON_ARRAYAGG(id) FROM t)";
+      const nested = `JSON_ARRAY(${ids}, JSON_OBJECT('a', COALESCE(${ids}, JSON_ARRAY())),
+        JSON_SET('{}', '$.b', (SELECT JSON_OBJECT('id', id) FROM t)), (SELECT doc -> '$.c' FROM t),
+        (SELECT JSON_ARRAYAGG((SELECT JSON_ARRAY(t.id))) FROM t), IF(1, ${ids}, NULL))`;
+      await client.run(
+        "CREATE TABLE t (id INT, doc JSON)",
+        "CREATE TABLE log (doc JSON)",
+        `CREATE VIEW v AS SELECT ${nested} AS doc`,
+        `CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW INSERT INTO log VALUES (${nested})`,
+        `INSERT INTO t VALUES (1, '{"c": [2]}')`,
+      );
+      for (const sql of [`SELECT ${nested}`, "SELECT doc FROM v", "SELECT doc FROM log"]) {
+        const expected = [[1], { a: [1] }, { b: { id: 1 } }, [2], [[1]], [1]];
+        deepStrictEqual(JSON.parse(await client.value(sql)), expected, sql);
+      }
+    }, engine);
+  });
+}

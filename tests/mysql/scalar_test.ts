@@ -41,3 +41,10 @@ Deno.test("string and number functions", async (test) => {
     });
   });
 });
+
+Deno.test("the string Inf is 0 as a number", () =>
+  withClient(async (client) => {
+    await client.run("CREATE TABLE word (a VARCHAR(9))", "INSERT INTO word VALUES ('Inf')");
+    const sql = "SELECT a + 1, a = 0, NOT a, CAST(a AS DOUBLE), SUM(a) FROM word GROUP BY a";
+    deepStrictEqual(await client.rows(sql), [["1", "1", "1", "0", "0"]]);
+  }));

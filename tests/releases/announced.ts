@@ -98,6 +98,12 @@ export const CORRECTED: readonly Correction[] = [
     scripts: /PRAGMA foreign_keys/,
     mayBeRejected: true,
   },
+  {
+    changelog: "must change before the column is dropped",
+    reference: "SQLite 3.55, which rejects the same ALTER TABLE",
+    program: "a migration drops a column before it replaces a view",
+    correct: { "exit code": 1, rows: [["name"], ["fax"]] },
+  },
 ];
 
 /** Looks up the corrected results. */

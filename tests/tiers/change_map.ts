@@ -46,6 +46,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
     "clients/migrations clients/rebuilds cluster/scripts cluster/upgrade_foreign_keys",
   "core/sql/recording/": "core/group/live/ cluster/live_queries",
   "core/sql/vectors/": "clients/vectors cluster/newest_sqlite",
+  "core/sql/wasm/": "cluster/sqlite_upgrade",
   "core/sql/writer/": "core/sql/ core/node/ node/ cluster/large_transactions cluster/scripts",
   "core/sql_text/": "core/sql/ net/server/sessions/ scripts/",
 

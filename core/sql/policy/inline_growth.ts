@@ -2,8 +2,8 @@
 export const GROWTH_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Limits the memory that `json_group_array` takes in an inline statement. It applies the limit on a value's size only
- * after the last row.
+ * Limits the memory that `json_group_array` takes in an inline statement. SQLite 3.53 applies the limit on a value's
+ * size only after the last row.
  */
 export class InlineGrowth {
   readonly #connection: { readonly allocatedBytes: number };

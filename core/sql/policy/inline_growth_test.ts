@@ -43,11 +43,9 @@ for (const engine of ENGINE_NAMES) {
     for (const sql of ["SELECT json_group_array(value) FROM t, large", "SELECT * FROM v"]) {
       const fresh = await database.openReader(INLINE_SESSION_LIMITS);
       const freshBytes = fresh.memoryBytes;
-      strictEqual(outcomeOf(database, fresh, sql), "cancelled", sql);
-      ok(
-        engine === "sqlite-wasm" ? fresh.isDead : fresh.memoryBytes <= freshBytes + 2 * GROWTH_BYTES_MAX,
-        sql,
-      );
+      // SQLite 3.55 applies the limit on a value's size after each row.
+      strictEqual(outcomeOf(database, fresh, sql), engine === "sqlite-wasm" ? "sql_error" : "cancelled", sql);
+      ok(fresh.memoryBytes <= freshBytes + 2 * GROWTH_BYTES_MAX, sql);
       fresh.close();
     }
   });

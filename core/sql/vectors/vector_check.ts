@@ -21,6 +21,7 @@ export function isRejection(message: unknown): message is string {
 /** Replaces `sqlite_log`, and turns a vector index's message into the statement's error. */
 export const REPORT_REJECTION: AddedFunction = {
   isDeterministic: true,
+  isAllowedInSchema: true,
   place: "executor",
   argumentCount: 2,
   run([, message]) {

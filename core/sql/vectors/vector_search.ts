@@ -121,14 +121,17 @@ function searchOf({ indexes, columns }: SearchCall, hasCandidates: boolean): str
   const rankings = indexes.flatMap((index, position) => {
     const rank = (test: string, rowids?: string): string => {
       const limit = argument(`iif(chosen = ${position} AND rowids ${test}, k, 0)`);
-      return `SELECT * FROM (${rankingOf(index, columns, argument("vector"), limit, rowids)})`;
+      return `(${rankingOf(index, columns, argument("vector"), limit, rowids)})`;
     };
-    if (!hasCandidates || !index.hasRowid) return [rank("IS NULL")];
+    const scan = `SELECT * FROM ${rank("IS NULL")}`;
+    if (!hasCandidates || !index.hasRowid) return [scan];
     // The hint keeps the scan's row estimate, which determines the join order and so the outer query's row order.
-    // The scan comes last, because the last part of a compound subquery supplies the declared types.
+    // SQLite 3.55 applies it only in a join. The scan comes last, because the last part of a compound subquery
+    // supplies the declared types.
     return [
-      `${rank("IS NOT NULL", argument("rowids"))} WHERE likelihood(id = id, 0.000001)`,
-      rank("IS NULL"),
+      `SELECT walraft_ranking.* FROM ${rank("IS NOT NULL", argument("rowids"))} AS walraft_ranking ` +
+      "CROSS JOIN (SELECT 1) WHERE likelihood(id = id, 0.000001)",
+      scan,
     ];
   });
   const rowids = hasCandidates ? `${FIND_CANDIDATES}(name, NULL, vector, k, 0, 1)` : "NULL";

@@ -16,7 +16,7 @@ const WORD_BYTES = 4;
 export function addedFunction(
   instance: ModuleSource,
   name: string,
-  { isDeterministic, argumentCount = -1, countsRows, runsStatements, run }: AddedFunction,
+  { isDeterministic, isAllowedInSchema, argumentCount = -1, countsRows, runsStatements, run }: AddedFunction,
   shouldStop: () => boolean,
   onFailure?: (error: unknown) => void,
 ): SqlFunction {
@@ -24,7 +24,7 @@ export function addedFunction(
     name,
     argumentCount,
     isDeterministic,
-    isDirectOnly: true,
+    isDirectOnly: isAllowedInSchema !== true,
     run: (context, count, pointers) => {
       const { module } = instance;
       try {

@@ -125,7 +125,10 @@ function requireLossless(session: SqlSession, old: StoredTable, draft: StoredTab
 function losses(value: string, affinity: Affinity): string[] {
   const is = (type: string, condition: string): string => `(typeof(${value}) = '${type}' AND ${condition})`;
   if (affinity === "any") return [];
-  if (affinity === "text") return [is("real", `CAST(CAST(${value} AS TEXT) AS REAL) <> ${value}`)];
+  if (affinity === "text") {
+    // Only CAST turns the text 'Inf' back into a number, and only since SQLite 3.55.
+    return [is("real", `(CAST(CAST(${value} AS TEXT) AS REAL) <> ${value} OR abs(${value}) = 9e999)`)];
+  }
   const number = `CAST(${value} AS ${affinity === "real" ? "REAL" : "NUMERIC"})`;
   const integer = `CAST(${number} AS INTEGER)`;
   const spellings = `CAST(${number} AS REAL) || '', iif(${integer} = ${number}, ${integer}, ${number}) || ''`;

@@ -60,6 +60,12 @@ for (const engine of ENGINE_NAMES) {
   });
 }
 
+Deno.test("ALTER COLUMN changes a column that has one of the rowid's names", async () => {
+  using database = await open(["CREATE TABLE t(oid TEXT)", "INSERT INTO t VALUES ('7')"]);
+  database.execute("ALTER TABLE t ALTER COLUMN oid TO oid INT");
+  assert.deepEqual(await database.rows("SELECT * FROM t"), [[7]]);
+});
+
 Deno.test("ALTER COLUMN converts a value only if no information is lost", async () => {
   using database = await open(["CREATE TABLE t(a)"]);
   const cases: readonly (readonly [from: string, value: string, to: string, result?: string])[] = [

@@ -2,6 +2,7 @@ import { deepEqual, equal, throws } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { SqlDatabase } from "../../../tests/support/sql_database.ts";
 import { isOneRowInsert } from "../../sql_text/partial_writes.ts";
+import { ENGINE_NAMES } from "../engine.ts";
 import { SqlSession } from "../sql_session.ts";
 
 const SCHEMA = [
@@ -25,7 +26,9 @@ const STATE = `SELECT * FROM (${
 }
   UNION ALL SELECT id, n FROM typed UNION ALL SELECT id, n FROM plain)`;
 
-const REASONS = /datatype|cannot store|overflow|malformed|not numeric|BLOB|ntile|fts5: syntax/;
+/** wa-sqlite lacks `median`. */
+const REASONS =
+  /datatype|cannot store|overflow|malformed|not numeric|BLOB|ntile|fts5: syntax|function: median/;
 
 /** Each case has the statements that prepare it, and one that fails after its first row. */
 const FAILURES = [
@@ -61,67 +64,6 @@ const FAILURES = [
   ],
 ];
 
-Deno.test("a failed statement in a transaction changes nothing, even if SQLite expected no error", async () => {
-  for (const statements of FAILURES) {
-    const database = await SqlDatabase.open();
-    database.batch([...SCHEMA, ...statements.slice(0, -1)]);
-    const state = async () => [await database.rows(STATE), await database.rows("SELECT n FROM source")];
-    const before = await state();
-    database.inside("UPDATE source SET n = n");
-    throws(() => database.inside(statements.at(-1)!), REASONS);
-    database.commitTransaction();
-    deepEqual(await state(), before, statements.at(-1));
-  }
-});
-
-Deno.test("a STRICT table is protected from its creation, and again after its drop is undone", async () => {
-  for (const temporary of ["", "TEMP"]) {
-    const database = await SqlDatabase.open();
-    database.batch(["CREATE TABLE counts (n)"]);
-    const write = "INSERT INTO counts VALUES (NULL)";
-    const attempt = (): void => {
-      throws(() => database.inside("INSERT INTO t VALUES (1), ('x')"), /cannot store/);
-      database.inside("INSERT INTO counts SELECT count(*) FROM t");
-    };
-    database.inside(write, `CREATE ${temporary} TABLE t (n INTEGER) STRICT`);
-    attempt();
-    database.inside("SAVEPOINT s", "DROP TABLE t", write, "ROLLBACK TO s");
-    attempt();
-    database.commitTransaction();
-    deepEqual(await database.rows("SELECT n FROM counts WHERE n NOT NULL"), [[0], [0]]);
-  }
-});
-
-Deno.test("FAIL keeps the earlier rows of a STRICT table, as in SQLite", async () => {
-  const database = await SqlDatabase.open();
-  database.batch([
-    "CREATE TABLE t (n INTEGER CHECK (n <> 4)) STRICT",
-    "CREATE TABLE u (n INTEGER UNIQUE ON CONFLICT FAIL) STRICT",
-  ]);
-  const failures = [
-    "INSERT OR FAIL INTO t VALUES (2), (3), (4)",
-    "UPDATE OR FAIL t SET n = n + 1",
-    "INSERT INTO u VALUES (1), (1)",
-  ];
-  for (const sql of failures) throws(() => database.inside(sql));
-  database.commitTransaction();
-  deepEqual(await database.rows("SELECT n FROM t UNION ALL SELECT n FROM u"), [[3], [3], [1]]);
-});
-
-Deno.test("the savepoint keeps changes(), although it makes a full-text index write", async () => {
-  const database = await SqlDatabase.open();
-  database.batch([
-    "CREATE TABLE t (n INTEGER) STRICT",
-    "CREATE TABLE log (n INTEGER) STRICT",
-    "CREATE VIRTUAL TABLE words USING fts5 (n)",
-    "CREATE TRIGGER indexed AFTER INSERT ON t BEGIN INSERT INTO words VALUES (new.n); END",
-  ]);
-  for (const table of ["t", "words"]) {
-    database.inside(`INSERT INTO ${table} VALUES (1), (2), (3)`, "INSERT INTO log VALUES (changes())");
-  }
-  deepEqual(database.inside("SELECT n FROM log").rows, [[3], [3]]);
-});
-
 const INDEXED = [
   "CREATE TABLE t (n INTEGER) STRICT",
   "CREATE VIRTUAL TABLE words USING fts5 (n)",
@@ -129,56 +71,120 @@ const INDEXED = [
   "CREATE TRIGGER changed AFTER UPDATE ON t BEGIN UPDATE words SET n = new.n WHERE rowid = new.rowid; END",
 ];
 
-Deno.test("total_changes() is SQLite's after writes to a full-text index", async () => {
-  const database = await SqlDatabase.open();
-  database.batch(INDEXED);
-  using native = new DatabaseSync(":memory:");
-  native.exec([...INDEXED, "BEGIN"].join(";"));
-  const nativeTotal = (): number => native.prepare("SELECT total_changes() AS n").get()!.n as number;
-  const before = nativeTotal();
-  const writes = [
-    "INSERT INTO t VALUES (1)",
-    "INSERT INTO t VALUES (2), (3)",
-    "UPDATE t SET n = n + 1",
-    "REPLACE INTO words (rowid, n) VALUES (8, 8), (9, 9)",
-    "DELETE FROM words WHERE words MATCH '8'",
-  ];
-  for (const sql of writes) {
-    native.exec(sql);
-    database.inside(sql);
-    deepEqual(database.inside("SELECT total_changes()").rows, [[nativeTotal() - before]], sql);
-  }
-});
+for (const engine of ENGINE_NAMES) {
+  Deno.test(`${engine}: a failed statement in a transaction changes nothing, even if SQLite expected no error`, async () => {
+    for (const statements of FAILURES) {
+      const database = await SqlDatabase.open({ engine });
+      database.batch([...SCHEMA, ...statements.slice(0, -1)]);
+      const state = async () => [await database.rows(STATE), await database.rows("SELECT n FROM source")];
+      const before = await state();
+      database.inside("UPDATE source SET n = n");
+      throws(() => database.inside(statements.at(-1)!), REASONS);
+      database.commitTransaction();
+      deepEqual(await state(), before, statements.at(-1));
+    }
+  });
 
-Deno.test("a failed statement that also writes to a full-text index changes nothing", async () => {
-  const failures = [
-    ["INSERT OR IGNORE INTO t VALUES (7), ('x')"],
-    ["UPDATE OR IGNORE t SET n = n * 1.5"],
-    ["REPLACE INTO words (rowid, n) VALUES (1, 7), ('x', 8)"],
-    ["INSERT OR IGNORE INTO words SELECT key FROM t, json_each(iif(n = 2, '[1]', '['))"],
-    ["CREATE TEMP TABLE words (n INTEGER) STRICT", "INSERT INTO words VALUES (7), ('x')"],
-  ];
-  for (const statements of failures) {
-    const database = await SqlDatabase.open();
-    database.batch(INDEXED);
-    database.inside("INSERT INTO t VALUES (2), (3)", ...statements.slice(0, -1));
-    const state = () => database.inside("SELECT n FROM t UNION ALL SELECT n FROM words").rows;
-    const before = state();
-    throws(() => database.inside(statements.at(-1)!), /datatype|cannot store|malformed/);
-    deepEqual(state(), before, statements.at(-1));
-  }
-});
+  Deno.test(`${engine}: a STRICT table is protected from its creation, and again after its drop is undone`, async () => {
+    for (const temporary of ["", "TEMP"]) {
+      const database = await SqlDatabase.open({ engine });
+      database.batch(["CREATE TABLE counts (n)"]);
+      const write = "INSERT INTO counts VALUES (NULL)";
+      const attempt = (): void => {
+        throws(() => database.inside("INSERT INTO t VALUES (1), ('x')"), /cannot store/);
+        database.inside("INSERT INTO counts SELECT count(*) FROM t");
+      };
+      database.inside(write, `CREATE ${temporary} TABLE t (n INTEGER) STRICT`);
+      attempt();
+      database.inside("SAVEPOINT s", "DROP TABLE t", write, "ROLLBACK TO s");
+      attempt();
+      database.commitTransaction();
+      deepEqual(await database.rows("SELECT n FROM counts WHERE n NOT NULL"), [[0], [0]]);
+    }
+  });
 
-Deno.test("a row that exceeds the size limit does not remove the row that it would replace", async () => {
-  for (const [clause, verb] of [["ON CONFLICT REPLACE", "INSERT"], ["", "REPLACE"]]) {
-    const database = await SqlDatabase.open({ limits: { valueBytesMax: 1_000 } });
-    database.batch([`CREATE TABLE t (k UNIQUE ${clause}, a, b)`, "INSERT INTO t VALUES (1, 2, 3)"]);
-    const large = `'${"x".repeat(600)}'`;
-    throws(() => database.inside(`${verb} INTO t VALUES (1, ${large}, ${large})`), /too big/);
+  Deno.test(`${engine}: FAIL keeps the earlier rows of a STRICT table, as in SQLite`, async () => {
+    const database = await SqlDatabase.open({ engine });
+    database.batch([
+      "CREATE TABLE t (n INTEGER CHECK (n <> 4)) STRICT",
+      "CREATE TABLE u (n INTEGER UNIQUE ON CONFLICT FAIL) STRICT",
+    ]);
+    const failures = [
+      "INSERT OR FAIL INTO t VALUES (2), (3), (4)",
+      "UPDATE OR FAIL t SET n = n + 1",
+      "INSERT INTO u VALUES (1), (1)",
+    ];
+    for (const sql of failures) throws(() => database.inside(sql));
     database.commitTransaction();
-    deepEqual(await database.rows("SELECT * FROM t"), [[1, 2, 3]]);
-  }
-});
+    deepEqual(await database.rows("SELECT n FROM t UNION ALL SELECT n FROM u"), [[3], [3], [1]]);
+  });
+
+  Deno.test(`${engine}: the savepoint keeps changes(), although it makes a full-text index write`, async () => {
+    const database = await SqlDatabase.open({ engine });
+    database.batch([
+      "CREATE TABLE t (n INTEGER) STRICT",
+      "CREATE TABLE log (n INTEGER) STRICT",
+      "CREATE VIRTUAL TABLE words USING fts5 (n)",
+      "CREATE TRIGGER indexed AFTER INSERT ON t BEGIN INSERT INTO words VALUES (new.n); END",
+    ]);
+    for (const table of ["t", "words"]) {
+      database.inside(`INSERT INTO ${table} VALUES (1), (2), (3)`, "INSERT INTO log VALUES (changes())");
+    }
+    deepEqual(database.inside("SELECT n FROM log").rows, [[3], [3]]);
+  });
+
+  Deno.test(`${engine}: total_changes() is SQLite's after writes to a full-text index`, async () => {
+    const database = await SqlDatabase.open({ engine });
+    database.batch(INDEXED);
+    using native = new DatabaseSync(":memory:");
+    native.exec([...INDEXED, "BEGIN"].join(";"));
+    const nativeTotal = (): number => native.prepare("SELECT total_changes() AS n").get()!.n as number;
+    const before = nativeTotal();
+    const writes = [
+      "INSERT INTO t VALUES (1)",
+      "INSERT INTO t VALUES (2), (3)",
+      "UPDATE t SET n = n + 1",
+      "REPLACE INTO words (rowid, n) VALUES (8, 8), (9, 9)",
+      "DELETE FROM words WHERE words MATCH '8'",
+    ];
+    for (const sql of writes) {
+      native.exec(sql);
+      database.inside(sql);
+      deepEqual(database.inside("SELECT total_changes()").rows, [[nativeTotal() - before]], sql);
+    }
+  });
+
+  Deno.test(`${engine}: a failed statement that also writes to a full-text index changes nothing`, async () => {
+    const failures = [
+      ["INSERT OR IGNORE INTO t VALUES (7), ('x')"],
+      ["UPDATE OR IGNORE t SET n = n * 1.5"],
+      ["REPLACE INTO words (rowid, n) VALUES (1, 7), ('x', 8)"],
+      ["INSERT OR IGNORE INTO words SELECT key FROM t, json_each(iif(n = 2, '[1]', '['))"],
+      ["CREATE TEMP TABLE words (n INTEGER) STRICT", "INSERT INTO words VALUES (7), ('x')"],
+    ];
+    for (const statements of failures) {
+      const database = await SqlDatabase.open({ engine });
+      database.batch(INDEXED);
+      database.inside("INSERT INTO t VALUES (2), (3)", ...statements.slice(0, -1));
+      const state = () => database.inside("SELECT n FROM t UNION ALL SELECT n FROM words").rows;
+      const before = state();
+      throws(() => database.inside(statements.at(-1)!), /datatype|cannot store|malformed/);
+      deepEqual(state(), before, statements.at(-1));
+    }
+  });
+
+  Deno.test(`${engine}: a row that exceeds the size limit does not remove the row that it would replace`, async () => {
+    for (const [clause, verb] of [["ON CONFLICT REPLACE", "INSERT"], ["", "REPLACE"]]) {
+      const database = await SqlDatabase.open({ engine, limits: { valueBytesMax: 1_000 } });
+      database.batch([`CREATE TABLE t (k UNIQUE ${clause}, a, b)`, "INSERT INTO t VALUES (1, 2, 3)"]);
+      const large = `'${"x".repeat(600)}'`;
+      throws(() => database.inside(`${verb} INTO t VALUES (1, ${large}, ${large})`), /too big/);
+      // SQLite 3.55 rolls back the whole transaction if it cannot undo the statement alone.
+      if (database.writer.hasTransaction) database.commitTransaction();
+      deepEqual(await database.rows("SELECT * FROM t"), [[1, 2, 3]]);
+    }
+  });
+}
 
 Deno.test("isOneRowInsert() accepts only a statement that it has read completely", () => {
   const accepted = ["INSERT INTO main.t (a, b) VALUES (?, (1));", "insert or ignore into t values ('), (')"];
@@ -194,8 +200,8 @@ Deno.test("isOneRowInsert() accepts only a statement that it has read completely
   for (const sql of rejected) equal(isOneRowInsert(sql), false, sql);
 });
 
-Deno.test("a one-row insert runs no internal statements", async () => {
-  const database = await SqlDatabase.open();
+Deno.test("on SQLite 3.53, only a plain one-row insert needs no savepoint", async () => {
+  const database = await SqlDatabase.open({ engine: "wa-sqlite" });
   database.batch(SCHEMA);
   const { internal } = SqlSession.prototype;
   using _ = { [Symbol.dispose]: () => SqlSession.prototype.internal = internal };

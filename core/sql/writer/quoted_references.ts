@@ -1,5 +1,5 @@
 /**
- * Views and triggers may contain double-quoted strings. SQLite therefore lets a column be dropped or renamed while they
+ * Views and triggers may contain double-quoted strings. SQLite 3.53 therefore lets a column be dropped or renamed while they
  * still name it in double quotes, and the name becomes a string. Such a view or trigger can be neither used nor
  * committed, but the transaction may still replace it.
  */

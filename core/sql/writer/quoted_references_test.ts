@@ -35,6 +35,7 @@ const REJECTED: readonly (readonly string[])[] = [
   [`CREATE ${TRIGGER}`, DROP, "INSERT INTO other VALUES (1)", "DROP TRIGGER g"],
 ];
 
+/** SQLite 3.55 rejects these itself, at the first ALTER TABLE. */
 const ACCEPTED: readonly (readonly string[])[] = [
   [VIEW, DROP, "INSERT INTO other SELECT name FROM imported", ...REPLACE, "SELECT * FROM v"],
   [VIEW, DROP, "ALTER TABLE person ADD email TEXT"],
@@ -55,7 +56,12 @@ for (const engine of ENGINE_NAMES) {
     for (const statements of REJECTED) {
       throws(() => database.batch([...statements]), /no such column: "email"; change/i, statements.join());
     }
-    for (const statements of ACCEPTED) database.batch([...statements], { isDry: true });
+    for (const statements of ACCEPTED) {
+      const run = () => database.batch([...statements], { isDry: true });
+      if (engine === "wa-sqlite") run();
+      else throws(run, /no such column: "email"; change or drop that \w+ first$/i);
+    }
+    database.batch([VIEW, ...REPLACE, DROP, "SELECT * FROM v"], { isDry: true });
     database.execute(VIEW);
     throws(() => database.execute(DROP), /error in view v after drop column/);
     database.execute("ALTER TABLE person RENAME email TO address");

@@ -38,6 +38,7 @@ const CONSTANT =
 /** Matches an identifier, which SQLite treats as a string when it is used as a default. */
 const WORD = /^(?!(?:null|true|false|current_\w+)$)[a-z_\u0080-\uffff][\w$\u0080-\uffff]*$|^["`[]/i;
 const SAVEPOINT_NAME = "walraft_redefinition";
+const SCRATCH_TABLE = "main.walraft_schema_trial";
 /** Matches a CHECK constraint, unless it is always true and so needs no scan. */
 const CHECKS_ROWS = /\bCHECK\b(?! \(1\))/i;
 const COUNTS = /\bAUTOINCREMENT\b/i;
@@ -57,7 +58,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
     const isThere = from === null || old.columns.some(({ name }) => isSame(name, from));
     if (!isThere) throw new SqliteError(1, `no such column: ${from}`, undefined);
   }
-  const isIntact = hasIntactSchema(session, old);
+  const isIntact = hasIntactSchema(session);
   const draft = makeDraft(session, old.name, change.definition);
   change.checkDraft?.(draft);
   if (keepsValues(old, change.sources) && differsOnlyInNames(old, draft)) {
@@ -82,7 +83,7 @@ export function redefineTable(session: SqlSession, change: TableChange, isChecke
   check?.finish(old.name);
   requireIndexedDimensions(session, old.name);
   const lost = old.columns.some(({ name }) => !draft.columns.some((column) => isSame(column.name, name)));
-  if (lost && isIntact) hasIntactSchema(session, storedTable(session, old.name)!, true);
+  if (lost && isIntact) hasIntactSchema(session, true);
 }
 
 const isSame = (one: string, other: string): boolean => one.toLowerCase() === other.toLowerCase();
@@ -296,15 +297,14 @@ function setLastSequence(session: SqlSession, table: string, last?: number | big
 }
 
 /**
- * Returns whether all views and triggers are valid. To make SQLite check them, it renames a column to the
- * name that the column already has.
+ * Returns whether all views and triggers are valid. To make SQLite check them, it renames a column of a scratch table.
  */
-function hasIntactSchema(session: SqlSession, { name, columns }: StoredTable, isNeeded = false): boolean {
+function hasIntactSchema(session: SqlSession, isNeeded = false): boolean {
   const run = (sql: string): void => void session.examine(sql, [], () => undefined);
-  const column = quoted(columns[0]!.name);
   run(`SAVEPOINT ${SAVEPOINT_NAME}`);
   try {
-    run(`ALTER TABLE ${quoted(name)} RENAME COLUMN ${column} TO ${column}`);
+    run(`CREATE TABLE ${SCRATCH_TABLE} (a)`);
+    run(`ALTER TABLE ${SCRATCH_TABLE} RENAME COLUMN a TO b`);
     return true;
   } catch (error) {
     if (!(error instanceof SqliteError) || isNeeded) throw error;

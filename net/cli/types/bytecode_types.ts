@@ -141,7 +141,7 @@ const EFFECTS = byWords<Effect>({
 
   "Transaction TableLock Noop Explain Close OpenPseudo DeferredSeek FinishSeek SeekHit SeekEnd Compare Permutation"() {},
   "Delete IdxDelete Clear ResetSorter RowSetAdd FilterAdd FkCheck FkCounter CursorLock CursorUnlock"() {},
-  "VBegin VUpdate ClrSubtype SetSubtype"() {},
+  "VBegin VUpdate ClrSubtype SetSubtype Stale"() {},
 });
 
 /** The analysis of one program. It has no result if the program is too complex or has an unknown instruction. */

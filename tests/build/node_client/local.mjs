@@ -19,10 +19,18 @@ const CASES = {
     await db.transaction((tx) => tx.execute("UPDATE s SET n = n * 1.5").catch(() => {}));
     return await values(db, "SELECT n FROM s");
   }],
-  "a node's functions exist": [["2000-01-01 00:00:00", 1, "[1,2]"], (db) =>
-    values(db, "SELECT datetime('2000-01-01', 'localtime'), 'é' REGEXP '^\\w$', vector_extract(vector('[1,2]'))")],
-  "a node's rejections apply": ["statement_refused", (db) =>
-    db.execute("ATTACH ':memory:' AS other").catch(({ code }) => code)],
+  "a node's functions exist": [
+    ["2000-01-01 00:00:00", 1, "[1,2]"],
+    (db) =>
+      values(
+        db,
+        "SELECT datetime('2000-01-01', 'localtime'), 'é' REGEXP '^\\w$', vector_extract(vector('[1,2]'))",
+      ),
+  ],
+  "a node's rejections apply": [
+    "statement_refused",
+    (db) => db.execute("ATTACH ':memory:' AS other").catch(({ code }) => code),
+  ],
   "a rebuild keeps child rows": [[1], async (db) => {
     await db.batch(["CREATE TABLE c (t REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES (1)"]);
     await db.transaction(async (tx) => {
@@ -43,7 +51,10 @@ const CASES = {
     await db.restore(backup);
     return await values(db, "SELECT id FROM t");
   }],
-  "a branch has the rows": [[1], async (db) => await values((await db.branch("b")).database, "SELECT id FROM t")],
+  "a branch has the rows": [
+    [1],
+    async (db) => await values((await db.branch("b")).database, "SELECT id FROM t"),
+  ],
   "the change feed has a write": [true, async (db) => {
     const after = db.lastIndex;
     await db.execute("INSERT INTO t (id) VALUES (7777)");

@@ -1,4 +1,4 @@
-import { FILTER } from "../../../core/sql/procedures/built_in/job_filter.ts";
+import { FILTER } from "../../../core/sql/procedures/built_in/job_filter_fields.ts";
 import type { CallRunner } from "../calls/call_runner.ts";
 import type { Database } from "../database.ts";
 import type { JobOptions } from "../procedures/procedure_types.ts";

@@ -6,7 +6,6 @@ import { JOB_TABLE, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;
 
-export const FILTER: readonly string[] = ["id", "names", "state", "after"];
 const LISTED_DEFAULT = 100;
 /** Fields that look like filters, but that `jobs.list` does not have. */
 export const MISSING_FILTERS: readonly string[] = ["status", "limit", "offset", "priority", "unique"];

@@ -18,7 +18,8 @@ import {
   toHeldJob,
   wrong,
 } from "./job_input.ts";
-import { changeEach, FILTER, listed, matchesById, MISSING_FILTERS, possibleFilters } from "./job_filter.ts";
+import { changeEach, listed, matchesById, MISSING_FILTERS, possibleFilters } from "./job_filter.ts";
+import { FILTER } from "./job_filter_fields.ts";
 import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
 
 const { name: TABLE } = JOB_TABLE;

@@ -30,7 +30,8 @@ const REFERS_AHEAD = /FOREIGN KEY constraint failed|no such table: main\./;
 
 /** Returns advice for a failed statement, or undefined if the error needs none. */
 export function adviceForError(message: string): string | undefined {
-  if (!REFERS_AHEAD.test(message)) return undefined;
+  // A rejected DROP TABLE names its own remedies, and turning foreign keys off would orphan its rows.
+  if (!REFERS_AHEAD.test(message) || message.includes("Cannot drop the table")) return undefined;
   return "if the script inserts rows before the rows they reference, start it with PRAGMA foreign_keys=OFF;";
 }
 

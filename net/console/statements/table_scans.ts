@@ -159,7 +159,9 @@ function filterKey(
   { program, readsRow, keyOf }: ScanContext,
 ): ScanKey | "complex" | "unindexable" {
   const test = filter.at(-1)!;
-  const operands = { NotFound: [test.p3], NotNull: [test.p1] }[test.code] ?? [test.p1, test.p3];
+  // SQLite 3.55 gives an IN test a copy of the value.
+  const tested = filter.find(({ code, p2 }) => code === "Copy" && p2 === test.p3)?.p1 ?? test.p3;
+  const operands = { NotFound: [tested], NotNull: [test.p1] }[test.code] ?? [test.p1, test.p3];
   const reads = filter.filter(readsRow);
   const compared = reads.find(({ code, p3 }) => code === "Column" && operands.includes(p3));
   const hasJump = filter.slice(0, -1).some(({ code }) => JUMP.test(code));

@@ -38,7 +38,7 @@ export const MATH_FUNCTIONS: readonly (readonly [name: string, compute: Scalar])
   ["floor", rounding(Math.floor)],
   ["ln", logarithm(Math.log)],
   ["log", logarithm(Math.log10)],
-  ["log", binary((base, x) => base > 1 && x > 0 ? Math.log(x) / Math.log(base) : NaN)],
+  ["log", binary((base, x) => base > 0 && base !== 1 && x > 0 ? Math.log(x) / Math.log(base) : NaN)],
   ["log10", logarithm(Math.log10)],
   ["log2", logarithm(Math.log2)],
   ["mod", binary((x, y) => x % y)],

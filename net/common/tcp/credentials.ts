@@ -10,7 +10,7 @@ import { type AuthorityNames, authorityNames } from "./authority_names.ts";
 import { expiryMs } from "./certificate_expiry.ts";
 import { withoutByteOrderMarks } from "../secret_file.ts";
 import { isPipeOrDevice } from "../special_files.ts";
-import { trialHandshake } from "./trial_handshake.ts";
+import { trialClientHandshake, trialHandshake } from "./trial_handshake.ts";
 
 export interface TlsFiles {
   /** The file with this node's certificate and any intermediate certificates. */
@@ -44,6 +44,9 @@ const DAY_MS = 86_400_000;
 const WARN_MS = 30 * DAY_MS;
 const ADVICE = "`walraft certs` creates certificates";
 const ORIGINS = { certificate: "--tls-cert", key: "--tls-key", authority: "--tls-ca" };
+/** One file may hold both the key and the certificates, but the parsers read only its first PEM block. */
+const KEY_BLOCKS = /-----BEGIN ([A-Z ]*PRIVATE KEY|EC PARAMETERS)-----.*?-----END \1-----\s*/gs;
+const OTHER_BLOCKS = /-----BEGIN (CERTIFICATE|EC PARAMETERS)-----.*?-----END \1-----\s*/gs;
 
 /**
  * This node's certificate, private key and trusted CA. Changed files are reloaded on the next use. If the new
@@ -167,16 +170,17 @@ export interface Credentials {
 }
 
 function readPems({ certificate, key, authority, peerAuthority }: TlsFiles): PemStrings {
-  const read = (file: string): string | Error => {
+  const read = (file: string, omitted?: RegExp): string | Error => {
     try {
-      return withoutByteOrderMarks(decodeFile(readFileSync(file)));
+      const text = withoutByteOrderMarks(decodeFile(readFileSync(file)));
+      return omitted === undefined ? text : text.replace(omitted, "");
     } catch (error) {
       return error as Error;
     }
   };
   return {
-    certificate: read(certificate),
-    key: read(key),
+    certificate: read(certificate, KEY_BLOCKS),
+    key: read(key, OTHER_BLOCKS),
     authority: authority === undefined ? "" : read(authority),
     peerAuthority: peerAuthority === undefined ? "" : read(peerAuthority),
   };
@@ -218,16 +222,18 @@ function openCredentials(options: TlsOptions, pems: PemStrings): Credentials {
   };
 }
 
-/** Returns the error for a certificate that other nodes with the same CA file would reject. */
+/** Returns the error for a certificate that clients, or other nodes with the same CA file, would reject. */
 export async function trialProblem(
   options: Pick<TlsOptions, "files" | "origins">,
   { certificate, key, peerAuthority }: PemStrings = readPems(options.files),
 ): Promise<NodeError | undefined> {
   const file = options.files.peerAuthority;
-  if (file === undefined) return undefined;
-  const reason = peerAuthority instanceof Error
+  const pem = { cert: String(certificate), key: String(key) };
+  const reason = file === undefined
+    ? await trialClientHandshake(pem)
+    : peerAuthority instanceof Error
     ? peerAuthority.message
-    : await trialHandshake({ cert: String(certificate), key: String(key), ca: peerAuthority }, file);
+    : await trialHandshake({ ...pem, ca: peerAuthority }, file);
   return reason === undefined ? undefined : unusable(options, "certificate", reason);
 }
 

@@ -21,7 +21,10 @@ async function issue(
   issuer?: Issued,
   { usages = [serverAuth, clientAuth], fromDay = -1, toDay = 90 } = {},
 ): Promise<Issued> {
-  const { publicKey, privateKey } = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
+  const { publicKey, privateKey } = await crypto.subtle.generateKey(ALGORITHM, true, [
+    "sign",
+    "verify",
+  ]);
   const certificate = await x509.X509CertificateGenerator.create({
     subject: `CN=${name}`,
     issuer: `CN=${issuer?.name ?? name}`,
@@ -40,19 +43,20 @@ async function issue(
   return { name, cert: `${certificate.toString("pem")}\n`, key, signingKey: privateKey };
 }
 
-class PeerFiles implements Disposable {
+class TestFiles implements Disposable {
   readonly directory = Deno.makeTempDirSync();
   readonly clock = new ManualClock();
   readonly events: string[] = [];
   readonly credentials: CredentialFiles;
 
-  constructor(node: Issued, ca: string) {
+  /** @param ca the CA of the other nodes; omit it for a certificate that only clients see */
+  constructor(node: Issued, ca?: string) {
     this.write(node, ca);
     const { directory, clock } = this;
     const files = {
       certificate: `${directory}/cert`,
       key: `${directory}/key`,
-      peerAuthority: `${directory}/ca`,
+      peerAuthority: ca === undefined ? undefined : `${directory}/ca`,
     };
     this.credentials = new CredentialFiles({
       files,
@@ -61,7 +65,7 @@ class PeerFiles implements Disposable {
     });
   }
 
-  write({ cert, key }: Issued, ca: string): void {
+  write({ cert, key }: Issued, ca = ""): void {
     for (const [name, text] of Object.entries({ cert, key, ca })) {
       Deno.writeTextFileSync(`${this.directory}/${name}`, text);
     }
@@ -90,7 +94,7 @@ Deno.test("CredentialFiles reports a renewal that peers would reject, and keeps 
     [node, "", /Cannot use/],
   ];
   for (const [renewed, trusted, reason] of cases) {
-    using files = new PeerFiles(node, ca.cert);
+    using files = new TestFiles(node, ca.cert);
     const { credentials, clock, events } = files;
     const working = await credentials.latest();
     files.write(renewed, trusted);
@@ -110,7 +114,7 @@ Deno.test("CredentialFiles adopts each step of a rotation to a CA with an interm
   const node = await issue("one", ca);
   const leaf = await issue("one", intermediate);
   const renewed = { ...leaf, cert: leaf.cert + intermediate.cert };
-  using files = new PeerFiles(node, ca.cert);
+  using files = new TestFiles(node, ca.cert);
   const both = ca.cert + next.cert;
   for (const [own, trusted] of [[node, both], [renewed, both], [renewed, next.cert]] as const) {
     const before = files.credentials.current;
@@ -127,9 +131,41 @@ Deno.test("CredentialFiles adopts each step of a rotation to a CA with an interm
 Deno.test("CredentialFiles renews the certificate of a node that has never trusted its own issuer", async () => {
   const ca = await issue("ca");
   const other = await issue("ca-other");
-  using files = new PeerFiles(await issue("one", ca), other.cert);
+  using files = new TestFiles(await issue("one", ca), other.cert);
   for (const [trusted, isAdopted] of [[other, true], [ca, true], [other, false]] as const) {
     files.write(await issue("one", ca), trusted.cert);
     equal(await files.credentials.problem() === undefined, isAdopted);
+  }
+});
+
+Deno.test("CredentialFiles keeps a working certificate if clients would reject its renewal", async () => {
+  const ca = await issue("ca");
+  const node = await issue("one", ca);
+  const expired = await issue("ca-expired", ca, { fromDay: -2, toDay: -1 });
+  const leaf = await issue("one", expired);
+  const cases: [Issued, RegExp][] = [
+    [await issue("one", ca, { fromDay: -2, toDay: -1 }), /expired at/],
+    [{ ...leaf, cert: leaf.cert + expired.cert }, /expired at/],
+    [await issue("one", ca, { fromDay: 1 }), /not valid until/],
+    [await issue("one", ca, { usages: [clientAuth] }), /lacks the serverAuth usage/],
+  ];
+  for (const [renewed, reason] of cases) {
+    using files = new TestFiles(node);
+    const working = await files.credentials.latest();
+    files.write(renewed);
+    match(await files.credentials.problem() ?? "accepted", reason);
+    equal(await files.credentials.latest(), working);
+  }
+});
+
+Deno.test("CredentialFiles adopts a certificate for clients from any issuer, also from one file with its key", async () => {
+  using files = new TestFiles(await issue("one", await issue("ca")));
+  const other = await issue("two", await issue("ca-other"), { usages: [serverAuth] });
+  const [keyFirst, keyLast] = [`${other.key}\n${other.cert}`, other.cert + other.key];
+  const combined = [keyFirst, keyLast].map((text) => ({ ...other, cert: text, key: text }));
+  for (const renewed of [other, await issue("self-signed"), await issue("ca-self"), ...combined]) {
+    files.write(renewed);
+    equal(await files.credentials.problem(), undefined);
+    equal(files.credentials.current.certificate.subject, `CN=${renewed.name}`);
   }
 });

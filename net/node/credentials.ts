@@ -20,17 +20,13 @@ export function adminToken(
   return tokenFile === undefined ? token : new AdminTokenFile(tokenFile, clock, events);
 }
 
-const SIGNED_TOKEN_ADVICE =
-  "a token signed with a key of --jwt-key-file that has no p or id claim has access to every database, as in libSQL; " +
-  "do not use a key that also signs login tokens";
-
 /** Loads the JWT library only if `--jwt-key-file` or an identity provider is set. */
 export async function tokenVerifiers(
   options: ServeOptions,
   clock: SystemClock,
   events: ConsoleEvents,
 ): Promise<Pick<AccessDeps, "signed" | "provider">> {
-  const signed = await signedTokens(options, clock, events);
+  const signed = await signedTokens(options, clock);
   if (options.provider === undefined) return { signed };
   const { openProvider } = await import("../server/access/provider/open_provider.ts");
   return { signed, provider: await openProvider(options.provider, clock, events) };
@@ -39,14 +35,11 @@ export async function tokenVerifiers(
 async function signedTokens(
   { jwtKeyFile }: ServeOptions,
   clock: SystemClock,
-  events: ConsoleEvents,
 ): Promise<SignedTokens | undefined> {
   if (jwtKeyFile === undefined) return undefined;
   const { readKeys, SignedTokens } = await import("../server/access/signed_tokens.ts");
   try {
-    const keys = readKeys(readOptionFile(jwtKeyFile));
-    events.event("signed_tokens_unrestricted", { advice: SIGNED_TOKEN_ADVICE });
-    return new SignedTokens(keys, clock);
+    return new SignedTokens(readKeys(readOptionFile(jwtKeyFile)), clock);
   } catch (cause) {
     const reason = messageOf(cause);
     throw new UsageError(`Cannot use ${jwtKeyFile} for --jwt-key-file: ${reason}`, { cause });

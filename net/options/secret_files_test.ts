@@ -41,6 +41,7 @@ Deno.test("a file's only word is its secret, and a file of comments is rejected"
 Deno.test("a JWT key that is commented out is not used", () => {
   const { publicKey } = generateKeyPairSync("ed25519");
   const pem = String(publicKey.export({ format: "pem", type: "spki" }));
-  for (const old of [`#${pem}`, pem.replace(/^(?=.)/gm, " # ")]) assert.equal(readKeys(old + pem).length, 1);
+  assert.equal(readKeys(pem.replace(/^(?=.)/gm, " # ") + pem).length, 1);
+  assert.throws(() => readKeys(`#${pem}${pem}`), /start its lines with #/);
   assert.equal(readKeys(`\ufeff# current\r\n${publicKey.export({ format: "jwk" }).x}\r\n`).length, 1);
 });

@@ -59,6 +59,7 @@ Deno.test("the Clerk recipe", async () => {
   assert.deepEqual(await granted({}), []);
   await assert.rejects(granted({ sts: "pending" }), { code: "unauthorized", message: /pending/ });
   await assert.rejects(granted({ azp: "https://other.example" }), /--jwks-audience/);
+  await assert.rejects(granted({ aud: "https://other.example" }), /"aud" claim/);
 });
 
 Deno.test("the Amazon Cognito recipe", async () => {
@@ -66,6 +67,7 @@ Deno.test("the Amazon Cognito recipe", async () => {
   const granted = recipe("Amazon Cognito", { iss, client_id: "CLIENT_ID", token_use: "access" });
   const groups = ["us-east-1_Ab12Cd34E_Google", "us-east-1_Ab12Cd34E_Okta", "admins", "team-red"];
   assert.deepEqual(await granted({ "cognito:groups": groups }), ["team-red"]);
+  await assert.rejects(granted({ aud: "https://other.example" }), /"aud" claim/);
   await assert.rejects(
     granted({ token_use: "id", client_id: undefined, aud: "CLIENT_ID" }),
     /--jwks-audience/,
@@ -97,6 +99,8 @@ Deno.test("the Keycloak recipe", async () => {
   const organization = { red: { id: uuid(1) } };
   assert.deepEqual(await granted({ organization }, "team-{organization|keys}"), ["team-red"]);
   await assert.rejects(granted({ aud: "account" }), /--jwks-audience/);
+  const events = { "http://schemas.openid.net/event/backchannel-logout": {} };
+  await assert.rejects(granted({ typ: "Logout", events }), /logout token/);
 });
 
 Deno.test("the Supabase recipe", async () => {

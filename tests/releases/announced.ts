@@ -82,6 +82,14 @@ export const REMOVED: readonly Removal[] = [
     changelog: "Put each table rebuild in one transaction or batch",
     losses: /^events: drop_(changed|kept)_rows$/,
   },
+  {
+    changelog: "Name the databases in each signed token",
+    losses: /^events: signed_tokens_unrestricted$/,
+  },
+  {
+    changelog: "`--jwks-reject-bound` is on by default",
+    losses: /^\w+ --jwks-reject-bound: the default was false$/,
+  },
 ];
 
 /** Results that have changed. Each names the reference that shows the correct one. */

@@ -29,10 +29,10 @@ export class SigningKey {
   }
 
   /** Returns a token that is valid for an hour, unless `claims` override that. */
-  sign(claims: object = {}): Promise<string> {
+  sign(claims: object = {}, header: object = {}): Promise<string> {
     const exp = Math.floor(this.#clock.wallMs() / 1000) + 3_600;
     return new SignJWT({ iss: ISSUER, aud: AUDIENCE, sub: "ann", exp, ...claims }).setProtectedHeader(
-      this.#header,
+      { ...this.#header, ...header },
     )
       .sign(this.#privateKey);
   }

@@ -237,7 +237,6 @@ const ACCESS = {
   secret_weak: ["warn", "A secret is easy to guess."],
   token_file_changed: ["info", "The token file was reloaded."],
   token_file_unusable: ["warn", "The changed token file is invalid, so the previous tokens remain valid."],
-  signed_tokens_unrestricted: ["warn", "A signed token without `p` or `id` can access every database."],
   certificate_changed: ["info", "A certificate was reloaded."],
   certificate_unusable: ["warn", "The changed certificate is invalid, so the previous one remains in use."],
   certificate_expires: ["warn", "A certificate expires within 30 days."],

@@ -41,7 +41,7 @@ export async function requestToken(
 
 /**
  * Whether a token is certainly an identity provider's. The only other JSON Web Tokens that nodes accept are
- * signed with EdDSA, and have either no audience or the audience "walraft".
+ * signed with Ed25519, and have either no audience or the audience "walraft".
  */
 export function isProviderToken(token: string | undefined): boolean {
   const parts = token?.split(".") ?? [];
@@ -49,7 +49,7 @@ export function isProviderToken(token: string | undefined): boolean {
   try {
     const [{ alg }, { iss, aud = "walraft" }] = parts.slice(0, 2)
       .map((part) => JSON.parse(atob(part.replaceAll("-", "+").replaceAll("_", "/"))));
-    return iss !== undefined && (alg !== "EdDSA" || ![aud].flat().includes("walraft"));
+    return iss !== undefined && (!["EdDSA", "Ed25519"].includes(alg) || ![aud].flat().includes("walraft"));
   } catch {
     return false;
   }

@@ -42,7 +42,7 @@ export const PROVIDER = [
   {
     kind: "boolean",
     name: "jwks-reject-bound",
-    default: false,
+    default: true,
     help: "reject tokens that are bound to a key (DPoP or mutual TLS), which nodes cannot verify",
   },
   ...GRANTS,

@@ -13,6 +13,7 @@ Deno.test("serve and cluster accept an identity provider", () => {
     issuer: "https://login.example/",
     audiences: ["board"],
     audienceClaim: "aud",
+    rejectsBoundTokens: true,
     rules: [{
       prefix: "team-",
       claim: "https://app.example/org",
@@ -29,6 +30,12 @@ Deno.test("serve and cluster accept an identity provider", () => {
     options(SERVE, `serve --data d --token t --jwks-file keys.json ${CLAIMS}`).provider?.keys,
     "keys.json",
   );
+});
+
+Deno.test("a cluster's nodes can accept bound tokens", () => {
+  const { flags } = options(CLUSTER, `cluster ${LINE} --jwks-reject-bound=false`);
+  const { provider } = options(SERVE, `serve --data d --token t ${flags.join(" ")}`);
+  assert.equal(provider!.rejectsBoundTokens, undefined);
 });
 
 Deno.test("unsafe or incomplete identity provider options are rejected", () => {

@@ -168,7 +168,7 @@ export class Access {
     }
     const id = idOf(token);
     if (id !== undefined) return this.#admit(token, digest, id);
-    // A provider's token never reaches `#signed`, where a token without libSQL's claims has full access.
+    // A provider's token never reaches `#signed`, where an `id` or `p` claim would permit SQL.
     const verifier = this.#signed === undefined || this.#provider?.isIssuerOf(token)
       ? this.#provider
       : this.#signed;

@@ -162,8 +162,8 @@ Deno.test("signed tokens grant the same access as on a libSQL server", async () 
   const pem = publicKey.export({ type: "spki", format: "pem" }) as string;
   const { x } = publicKey.export({ format: "jwk" }) as { x: string };
   const claims: [object, Principal["grants"]][] = [
-    [{}, [{ database: "*", right: "schema" }]],
-    [{ a: "ro" }, [{ database: "*", right: "read" }]],
+    [{}, [{ database: "main", right: "schema" }]],
+    [{ a: "ro" }, [{ database: "main", right: "read" }]],
     [{ id: "shop", a: "rw" }, [{ database: "shop", right: "schema" }]],
     [{ id: "x", p: { rw: { ns: ["shop"] }, ro: { ns: ["blog"] } } }, [
       { database: "shop", right: "schema" },
@@ -175,7 +175,7 @@ Deno.test("signed tokens grant the same access as on a libSQL server", async () 
     // Claims contain literal names, not patterns.
     [{ id: "*" }, []],
     [{ p: { ro: { ns: ["*", "blog"] } } }, [{ database: "blog", right: "read" }]],
-    [{ aud: ["other", "walraft"], a: "ro" }, [{ database: "*", right: "read" }]],
+    [{ aud: ["other", "walraft"], a: "ro" }, [{ database: "main", right: "read" }]],
   ];
   const sign = (payload: object, key = privateKey) =>
     new SignJWT({ ...payload }).setProtectedHeader({ alg: "EdDSA" }).sign(key);

@@ -77,7 +77,7 @@ Deno.test("a procedure receives its caller in queries, writes and transactions, 
     const { token } = await cluster.finish(accessOf(1).tokens.create(request));
     return await cluster.finish(accessOf(1).admit(token));
   };
-  const claims = { sub: 'ann "é"', teams: ["a"] };
+  const claims = { sub: 'ann "é"', id: "main", teams: ["a"] };
   const { user: _user, ...fromOlderNode } = await admitSigned(claims);
   const cases: readonly (readonly [Principal, expected: unknown])[] = [
     [ADMIN, { internal: true }],

@@ -116,7 +116,10 @@ Deno.test("end users", async (t) => {
     await assert.rejects(node.beginTransaction("main", { access: "write", timeoutMs: 1_000 }), {
       code: "forbidden",
     });
-    assert.equal((await send(await key.sign({ iss: "own", aud: undefined }), "GET /v1/cluster")).status, 200);
+    assert.equal(
+      (await send(await key.sign({ iss: "own", aud: undefined, id: "main" }), "GET /v1/cluster")).status,
+      200,
+    );
   });
 
   await t.step("see no diagnostics, and neither does any other call-only token", async () => {

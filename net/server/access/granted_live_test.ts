@@ -56,7 +56,7 @@ Deno.test("the per-client subscription limit applies to a signed token without a
     await cluster.until(() => subscription.hasStarted);
     return subscription.error?.details.limit?.name;
   };
-  for (const claims of [{}, { sub: "ann", more: "x".repeat(LIMITS.claimsLengthMax) }]) {
+  for (const claims of [{}, { sub: "ann", id: "main", more: "x".repeat(LIMITS.claimsLengthMax) }]) {
     const node = await nodeFor(claims);
     for (let i = 0; i < LIMITS.liveSubscriptionsPerClientMax; i++) new Subscription(node, "SELECT 1");
     strictEqual(await limitOf(claims), "live_subscriptions_per_client");

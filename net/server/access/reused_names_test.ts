@@ -30,7 +30,8 @@ async function start() {
     );
   };
   const sign = async (hasTime = true) => {
-    const claims = hasTime ? { iat: Math.floor(clock.wallMs() / 1_000) } : {};
+    const p = { rw: { ns: ["main", "kept", ...Array.from({ length: 50 }, (_, n) => `copy${n}`)] } };
+    const claims = hasTime ? { p, iat: Math.floor(clock.wallMs() / 1_000) } : { p };
     return nodeOf(await new SignJWT(claims).setProtectedHeader({ alg: "EdDSA" }).sign(privateKey));
   };
   const { index } = await cluster.finish(cluster.write(1, "CREATE TABLE secret (a)"));

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { createPublicKey, type KeyObject } from "node:crypto";
 import { errors, jwtVerify } from "jose";
 import { z } from "zod";
@@ -11,11 +12,9 @@ import { sha256 } from "./tokens.ts";
 
 const Databases = z.object({ ns: z.array(z.string()).nullish() }).nullish();
 
-/**
- * The claims that libSQL's server reads. Current tokens use `p`, and older tokens use `id` and `a`. A token
- * with none of these claims can access all databases.
- */
+/** The claims that decide access. Current libSQL tokens use `p`, and older tokens use `id` and `a`. */
 const Claims = z.object({
+  sub: z.unknown().optional(),
   aud: z.union([z.string(), z.array(z.string())]).optional(),
   exp: z.number().optional(),
   iat: z.number().optional(),
@@ -24,6 +23,8 @@ const Claims = z.object({
   p: z.object({ ro: Databases, rw: Databases, roa: Databases, rwa: Databases }).nullish(),
 });
 
+/** The only database that a token without `p`, `id` or `sub` can access. */
+const DATABASE_DEFAULT = "main";
 /** If a token has an `aud` claim, the claim must include this value (RFC 7519, 4.1.3). */
 const AUDIENCE = "walraft";
 /** The allowed clock skew between the issuer and this node (RFC 7519, 4.1.4). */
@@ -31,6 +32,10 @@ const LEEWAY_S = 60;
 
 /** The size of the cache of verified tokens. Verifying a signature costs ten times as much as a query. */
 const KNOWN_MAX = 10_000;
+
+const PEM_KEY = /-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g;
+/** Matches 32 bytes in base64. */
+const RAW_KEY = /^[\w+/-]{43}=?$/;
 
 /** Verifies externally issued JSON Web Tokens signed with Ed25519, as sent by libSQL clients. */
 export class SignedTokens {
@@ -53,7 +58,7 @@ export class SignedTokens {
 
   async #verify(token: string): Promise<Principal> {
     const currentDate = new Date(this.#clock.wallMs());
-    const options = { algorithms: ["EdDSA"], currentDate, clockTolerance: LEEWAY_S };
+    const options = { algorithms: ["EdDSA", "Ed25519"], currentDate, clockTolerance: LEEWAY_S };
     for (const key of this.keys) {
       try {
         const { payload } = await jwtVerify(token, key, options);
@@ -77,36 +82,56 @@ export class SignedTokens {
 }
 
 /**
- * @param content one or more PEM public keys, or one raw 32-byte key in URL-safe base64
- * @throws Error if there is no key or a key is not Ed25519
+ * @param content public keys, each in PEM form or as 32 raw bytes in URL-safe base64
+ * @throws Error if there is no key, or anything other than Ed25519 keys and comments
  */
 export function readKeys(content: string): KeyObject[] {
   const text = withoutComments(content);
-  const blocks = text.match(/-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g);
-  const keys = blocks?.map((block) => createPublicKey(block)) ??
-    [createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x: text } })];
+  const raw = text.replace(PEM_KEY, "\n").match(/\S+/g) ?? [];
+  const keys = [
+    ...raw.map(readRawKey),
+    ...(text.match(PEM_KEY) ?? []).map((block) => createPublicKey(block)),
+  ];
+  if (keys.length === 0) throw new Error("it has no key");
   const other = keys.find(({ asymmetricKeyType }) => asymmetricKeyType !== "ed25519");
   if (other === undefined) return keys;
   throw new Error(`the key type is ${other.asymmetricKeyType}, not Ed25519`);
 }
 
-/** @throws Error if the token is intended for another service */
-function toPrincipal({ aud, exp, iat, id, a, p }: z.output<typeof Claims>): Principal {
-  if (aud !== undefined && ![aud].flat().includes(AUDIENCE)) throw new OtherAudience();
-  const right = a === "ro" || a === "roa" ? "read" : "schema";
-  const grants = p !== undefined && p !== null
+function readRawKey(text: string): KeyObject {
+  // The message omits the text, which may be part of a private key.
+  if (!RAW_KEY.test(text)) {
+    throw new Error(
+      "it has text that is neither a PEM public key nor a raw key in URL-safe base64; " +
+        "remove that text, or start its lines with #",
+    );
+  }
+  const x = Buffer.from(text, "base64url").toString("base64url");
+  return createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x } });
+}
+
+/** @throws WrongClaims if the token may be intended for another service */
+function toPrincipal({ sub, aud, exp, iat, id, a, p }: z.output<typeof Claims>): Principal {
+  if (aud !== undefined && ![aud].flat().includes(AUDIENCE)) {
+    throw new WrongClaims(`its "aud" claim names other services and must include "${AUDIENCE}"`);
+  }
+  // This is the form of an ordinary login token.
+  if (isSet(sub) && !isSet(p) && !isSet(id)) {
+    throw new WrongClaims('it has a "sub" claim but names no database; add a "p" or "id" claim');
+  }
+  const grants = isSet(p)
     ? [...grantsOf("schema", p.rw, p.rwa), ...grantsOf("read", p.ro, p.roa)]
-    : id !== undefined && id !== null
-    ? grantsOf(right, { ns: [id] })
-    : [{ database: "*", right } as const];
+    : grantsOf(a === "ro" || a === "roa" ? "read" : "schema", { ns: [id ?? DATABASE_DEFAULT] });
   const expiresMs = exp === undefined ? undefined : (exp + LEEWAY_S) * 1000;
   // `iat` is usually rounded down to a whole second, so use the end of that second as the creation time.
   const createdMs = iat === undefined ? undefined : (Math.floor(iat) + 1) * 1000;
   return { id: undefined, role: "client", grants, expiresMs, createdMs };
 }
 
-class OtherAudience extends Error {
-  override message = `its "aud" claim names other services and must include "${AUDIENCE}"`;
+class WrongClaims extends Error {}
+
+function isSet<T>(claim: T): claim is NonNullable<T> {
+  return claim !== undefined && claim !== null;
 }
 
 /**
@@ -120,7 +145,7 @@ function grantsOf(right: Right, ...scopes: readonly z.output<typeof Databases>[]
 
 function reasonOf(error: unknown): string {
   if (error instanceof errors.JWTExpired) return "it has expired";
-  if (error instanceof OtherAudience) return error.message;
+  if (error instanceof WrongClaims) return error.message;
   return error instanceof errors.JOSEError
     ? error.message
     : "its claims do not match the libSQL token format";

@@ -45,7 +45,15 @@ Deno.test("SignedTokens grants exactly the scopes of a token", async () => {
   const p = Object.fromEntries(["ro", "roa", "rw", "rwa"].map((scope) => [scope, { ns: [scope, "a*"] }]));
   deepStrictEqual(await grantsOf({ p }), ["rw=schema", "rwa=schema", "ro=read", "roa=read"]);
   deepStrictEqual([await grantsOf({ p: {} }), await grantsOf({ id: "" })], [[], ["=schema"]]);
-  deepStrictEqual(await grantsOf({ p: null, id: null, a: "ro" }), ["*=read"]);
+  deepStrictEqual(await grantsOf({ p: null, id: null, a: "ro" }), ["main=read"]);
+  deepStrictEqual([await grantsOf({}), await grantsOf({ sub: "ann", id: "a" })], [["main=schema"], [
+    "a=schema",
+  ]]);
+  for (
+    const claims of [{ sub: "ann" }, { sub: 7 }, { sub: "" }, { sub: "ann", p: null, id: null, a: "ro" }]
+  ) {
+    await rejects(verify(claims), { code: "unauthorized", message: /names no database; add a "p" or "id"/ });
+  }
   await rejects(verify({ aud: ["other"] }), { code: "unauthorized", message: /names other services/ });
   for (const claims of [{ a: "all" }, { id: 7 }, { p: { ro: { ns: "shop" } } }]) {
     await rejects(verify(claims), { code: "unauthorized", message: /libSQL token format/ });
@@ -70,4 +78,26 @@ Deno.test("readKeys() ignores comments, and accepts only Ed25519 keys", () => {
   deepStrictEqual(readKeys(FIRST.publicKey.export({ format: "jwk" }).x!).map(pem), [pem(FIRST.publicKey)]);
   const other = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey;
   throws(() => readKeys(pem(FIRST.publicKey) + pem(other)), /key type is ec/);
+});
+
+Deno.test("readKeys() keeps a raw key when another key is appended, and rejects any other text", () => {
+  const [first, second] = [FIRST, SECOND].map(({ publicKey }) => publicKey.export({ format: "jwk" }).x!);
+  const both = [pem(FIRST.publicKey), pem(SECOND.publicKey)];
+  for (
+    const text of [`${first}\n${both[1]}`, first + both[1]!, both[1]! + first, `${first}=\r\n${second} # new`]
+  ) {
+    deepStrictEqual(readKeys(text).map(pem).sort(), both.toSorted());
+  }
+  const secret = FIRST.privateKey.export({ type: "pkcs8", format: "pem" });
+  for (const other of [first!.slice(1), both[0]!.slice(0, -10), secret, "old key:"]) {
+    throws(() => readKeys(`${other}\n${both[1]}`), /neither a PEM public key nor a raw key/);
+  }
+  throws(() => readKeys("# no keys"), /has no key/);
+});
+
+Deno.test("SignedTokens accepts both names of the signature algorithm", async () => {
+  const token = await new SignJWT({ id: "shop" }).setProtectedHeader({ alg: "Ed25519" }).sign(
+    FIRST.privateKey,
+  );
+  deepStrictEqual((await open().tokens.verify(token)).grants, [{ database: "shop", right: "schema" }]);
 });

@@ -1,4 +1,4 @@
-import { createLocalJWKSet } from "jose";
+import { createLocalJWKSet, type JSONWebKeySet } from "jose";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock, EventSink } from "../../../../core/base/ports.ts";
@@ -81,7 +81,12 @@ export class ProviderKeys {
 
 function parseKeys(text: string): KeySet {
   try {
-    return createLocalJWKSet(JSON.parse(text));
+    const set: JSONWebKeySet = JSON.parse(text);
+    // Web Crypto cannot import a public key that also lists its private key's operations.
+    for (const key of set.keys) {
+      if (Array.isArray(key.key_ops) && key.key_ops.includes("verify")) key.key_ops = ["verify"];
+    }
+    return createLocalJWKSet(set);
   } catch (cause) {
     throw new Error('the content is not a JSON Web Key Set, which has the form {"keys": [...]}', { cause });
   }

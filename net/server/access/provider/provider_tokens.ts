@@ -1,4 +1,11 @@
-import { decodeJwt, errors, type JWTPayload, jwtVerify, type JWTVerifyOptions } from "jose";
+import {
+  decodeJwt,
+  decodeProtectedHeader,
+  errors,
+  type JWTPayload,
+  jwtVerify,
+  type JWTVerifyOptions,
+} from "jose";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Clock } from "../../../../core/base/ports.ts";
@@ -19,6 +26,8 @@ const KNOWN_BYTES_MAX = 24 * 1024 * 1024;
 /** The estimated memory for an entry's objects, and for each of its grants. */
 const ENTRY_BYTES = 512;
 const GRANT_BYTES = 200;
+const LOGOUT_TYPE = /^(?:application\/)?logout\+jwt$/i;
+const LOGOUT_EVENT = "http://schemas.openid.net/event/backchannel-logout";
 
 /** Verifies the JSON Web Tokens that an identity provider issues to end users. */
 export class ProviderTokens {
@@ -75,6 +84,7 @@ export class ProviderTokens {
         "Cannot verify the token: the identity provider's keys are unavailable; try again later",
       );
     }
+    if (isLogoutToken(token, payload)) throw rejected("it is a logout token; send an access token");
     const principal = this.#toPrincipal(payload, claimsOf(token));
     // The claims are stored twice: in the token, and decoded.
     const bytes = ENTRY_BYTES + 2 * token.length + GRANT_BYTES * principal.grants.length;
@@ -102,14 +112,16 @@ export class ProviderTokens {
 
   #toPrincipal(payload: JWTPayload, claims: string): Principal {
     const { audiences, audienceClaim, rules } = this.#options;
-    if (![payload[audienceClaim]].flat().some((each) => audiences.includes(each as string))) {
-      throw rejected(`its "${audienceClaim}" claim does not match --jwks-audience`);
+    // A token with `aud` is only for those services, whichever client requested it (RFC 7519, 4.1.3).
+    for (const claim of payload.aud === undefined ? [audienceClaim] : [audienceClaim, "aud"]) {
+      if ([payload[claim]].flat().some((each) => audiences.includes(each as string))) continue;
+      throw rejected(`its "${claim}" claim does not match --jwks-audience`);
     }
     // Clerk issues such a token before the user has completed a required task, such as a password reset.
     if (payload.sts === "pending") throw rejected("its session is pending; complete the sign-in first");
     if (typeof payload.cnf === "object" && payload.cnf !== null && this.#options.rejectsBoundTokens) {
       throw rejected(
-        'it is bound to a key ("cnf" claim); use a bearer token',
+        'it is bound to a key ("cnf" claim); use a bearer token, or set --jwks-reject-bound=false if a proxy verifies the key',
       );
     }
     const hasFilter = rules.some(({ filter }) => filter !== undefined);
@@ -143,11 +155,20 @@ async function verifyWithAny(token: string, keys: KeySet, options: JWTVerifyOpti
       try {
         return (await jwtVerify(token, key, options)).payload;
       } catch (failure) {
-        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure;
+        // `jose` throws a TypeError for a key that is too weak.
+        const isOtherKey = failure instanceof errors.JWSSignatureVerificationFailed ||
+          failure instanceof TypeError;
+        if (!isOtherKey) throw failure;
       }
     }
     throw new errors.JWSSignatureVerificationFailed();
   }
+}
+
+/** Whether a token only reports the end of a session (OpenID Connect Back-Channel Logout). */
+function isLogoutToken(token: string, { events }: JWTPayload): boolean {
+  return LOGOUT_TYPE.test(String(decodeProtectedHeader(token).typ)) ||
+    Object.hasOwn(events ?? {}, LOGOUT_EVENT);
 }
 
 function reasonOf(error: unknown): string {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
 import { SignJWT } from "jose";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import { AUDIENCE, ISSUER, keySetText, SigningKey } from "../../../../tests/support/identity_provider.ts";
@@ -85,6 +86,10 @@ Deno.test("the audience can come from another claim", async () => {
   const { key, verify } = provider({ audienceClaim: "client_id" });
   await verify(key.sign({ aud: undefined, client_id: AUDIENCE }));
   await assert.rejects(verify(key.sign()), /"client_id" claim/);
+  await verify(key.sign({ aud: ["shop", "other"], client_id: AUDIENCE }));
+  for (const aud of ["shop", ["shop", "blog"], [], ""]) {
+    await assert.rejects(verify(key.sign({ aud, client_id: AUDIENCE })), /"aud" claim/);
+  }
 });
 
 Deno.test("a claim can select the database, but never a pattern", async () => {
@@ -162,7 +167,7 @@ Deno.test("while the provider is down, known keys work for a day and other token
   assert.deepEqual(events, ["jwks_unavailable", "jwks_loaded", "jwks_unavailable"]);
 });
 
-Deno.test("a bound token is rejected only on request, because a proxy may verify the binding", async () => {
+Deno.test("a bound token can be accepted, because a proxy may verify the binding", async () => {
   const claims = { cnf: { jkt: "thumbprint" } };
   const [lenient, strict] = [provider(), provider({ rejectsBoundTokens: true })];
   assert.equal((await lenient.verify(lenient.key.sign(claims))).isEndUser, true);
@@ -214,4 +219,31 @@ Deno.test("ProviderTokens recognizes its issuer's tokens without verifying them"
   const candidates = [await key.sign(), await key.sign({ exp: 1 }), await key.sign({ iss: "other" }), "eyJ"];
   await tokens.verify(candidates[0]!);
   assert.deepEqual(candidates.map((token) => tokens.isIssuerOf(token)), [true, true, false, false]);
+});
+
+Deno.test("a logout token is rejected, but no particular type is required", async () => {
+  const { key, verify } = provider();
+  const events = { "http://schemas.openid.net/event/backchannel-logout": {} };
+  const logouts = [
+    key.sign({}, { typ: "logout+jwt" }),
+    key.sign({}, { typ: "application/Logout+JWT" }),
+    key.sign({ events }, { typ: "JWT" }),
+  ];
+  for (const token of logouts) {
+    await assert.rejects(verify(token), { ...UNAUTHORIZED, message: /logout token/ });
+  }
+  for (const typ of [undefined, "JWT", "at+jwt"]) await verify(key.sign({ events: ["concert"] }, { typ }));
+  await verify(key.sign({ events: null }));
+});
+
+Deno.test("a key may list other operations, and a weak key does not disable the others", async () => {
+  const { clock, server, verify } = provider();
+  const [key, encrypting] = [new SigningKey(clock, undefined, "RS256"), new SigningKey(clock, "other")];
+  const weak = generateKeyPairSync("rsa", { modulusLength: 1024 }).publicKey.export({ format: "jwk" });
+  server.text = JSON.stringify({
+    keys: [weak, { ...key.jwk, key_ops: ["sign", "verify"] }, { ...encrypting.jwk, key_ops: ["encrypt"] }],
+  });
+  await verify(key.sign());
+  await assert.rejects(verify(key.sign({ exp: 1 })), /it has expired/);
+  await assert.rejects(verify(encrypting.sign()), /does not match any/);
 });

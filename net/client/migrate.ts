@@ -14,7 +14,6 @@ import {
   SELECT_MIGRATIONS,
 } from "../../core/sql/procedures/built_in/migration_table.ts";
 import { warningOfStoredCall } from "../../core/sql/everyday/schema_calls.ts";
-import { LIMITS } from "../../core/base/limits.ts";
 import { startOfStatement } from "../../core/sql_text/sql_tokens.ts";
 import {
   lostTriggersOf,
@@ -27,16 +26,11 @@ import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
 import { encodeParameters } from "./values/json_values.ts";
 import { forwardStatements, MigrationScriptError, type MigrationStatement } from "./migration_script.ts";
-import { divideStatement, PART_BYTES_MAX } from "./scripts/divide_statement.ts";
+import { divideStatement, isTooLong, PART_BYTES_MAX, TOO_LONG } from "./scripts/divide_statement.ts";
 import { atStatement } from "./scripts/script_requests.ts";
 import { SCRIPT_RULES } from "./scripts/script_rules.ts";
 import { ScriptConnection, ScriptRunner } from "./scripts/script_runner.ts";
-import {
-  requestBytesOf,
-  ScriptFailure,
-  type ScriptStatement,
-  toScriptStatement,
-} from "./scripts/script_statement.ts";
+import { ScriptFailure, type ScriptStatement, toScriptStatement } from "./scripts/script_statement.ts";
 import { type DateFormat, withStoredDates } from "./values/dates.ts";
 import type { MigrateOptions } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, WalraftError, withMessage } from "./walraft_error.ts";
@@ -53,10 +47,6 @@ interface Step {
   /** The migration's full text, as stored in `applied_migration`. */
   readonly text: string;
 }
-
-const TOO_LONG =
-  `Cannot run the statement: it is longer than ${LIMITS.statementBytesMax} bytes, and only an INSERT ` +
-  "with plain VALUES is split automatically; split it into shorter statements";
 
 type OnWarning = (warning: string, migration: number) => void;
 
@@ -192,13 +182,11 @@ export async function runMigration(
       : { cause: error, statement: current };
     const long = isWalraftError(cause, "bad_request") ? parts.findIndex((each) => each.some(isTooLong)) : -1;
     const at = long >= 0 ? long : parts.findIndex((each) => each.includes(statement));
-    const reason = long >= 0 ? withMessage(cause as WalraftError, TOO_LONG) : cause;
+    const reason = long >= 0
+      ? withMessage(cause as WalraftError, `Cannot run the statement: ${TOO_LONG}`)
+      : cause;
     throw at < 0 ? cause : atStatement(reason, at, `Statement ${at + 1} of ${script.length}: `);
   }
-}
-
-function isTooLong({ text }: ScriptStatement): boolean {
-  return requestBytesOf({ sql: text }) > LIMITS.statementBytesMax;
 }
 
 /** Splits a statement that no node would accept, as `load` does. */

@@ -18,6 +18,7 @@ import type { Commit } from "../../client/scripts/script_sender.ts";
 import { controlOf, ScriptFailure } from "../../client/scripts/script_statement.ts";
 import { type LineStatement, ScriptTranslator } from "./scripts/script_translator.ts";
 import type { StatementText } from "../../../core/sql_text/statements.ts";
+import { isTooLong, TOO_LONG } from "../../client/scripts/divide_statement.ts";
 import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 
 /** Calls `onStatement` for each statement in a script and returns the count. Errors include the file and line. */
@@ -207,9 +208,10 @@ function nameLine(
   const fate = mayHaveCommitted
     ? `, and lines ${first} to ${last} may have been; check for their changes before retrying`
     : "";
-  const problem = reader.explain(error.message.replace(PREFIX, ""));
+  const long = code === "bad_request" ? statements.find(isTooLong) : undefined;
+  const problem = long === undefined ? reader.explain(error.message.replace(PREFIX, "")) : TOO_LONG;
   const advice = code === "body_too_large" ? TOO_LARGE : adviceForError(problem);
-  const message = `Cannot load ${file}:${statement?.line ?? first}: ${problem}; ${
+  const message = `Cannot load ${file}:${(long ?? statement)?.line ?? first}: ${problem}; ${
     loaded(done, first)
   }${fate}${advice === undefined ? "" : `; ${advice}`}`;
   return new WalraftError({ code, message, retry, mayHaveCommitted, status, details, cause: error });

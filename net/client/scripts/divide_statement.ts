@@ -12,6 +12,14 @@ export const PART_BYTES_MAX: number = LIMITS.statementBytesMax / 2;
 /** Literals of at least this length are sent as parameters instead of as SQL text. */
 const LITERAL_CHARACTERS_MIN = 1024;
 
+/** The reason why a node rejects a statement that could not be split. */
+export const TOO_LONG: string = `it is longer than ${LIMITS.statementBytesMax} bytes, and only an INSERT ` +
+  "with plain VALUES is split automatically; split it into shorter statements";
+
+export function isTooLong({ text }: { readonly text: string }): boolean {
+  return requestBytesOf({ sql: text }) > LIMITS.statementBytesMax;
+}
+
 /** A part of a statement, with the values of its parameters. */
 interface Part {
   readonly text: string;

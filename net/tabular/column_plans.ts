@@ -173,6 +173,7 @@ export class CsvColumns implements ColumnSurvey {
       given: all.map((column) => this.#requiredType(column)),
       isExisting: this.#options.target !== undefined,
       assumesPoint: (at) => looksExported && delimiter !== ";" && all[at]?.target?.kind !== "integer",
+      keepsText: (at) => convertsNothing(all[at]?.target?.kind ?? "text"),
     });
     const findings = new Findings(this.#options);
     const plans = all.flatMap((column, position): ColumnPlan[] => {

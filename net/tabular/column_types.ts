@@ -18,12 +18,15 @@ import { CHOSEN, type ColumnType, type Place, type Question, type ReadOptions } 
 
 const EXAMPLES_MAX = 3;
 const EXAMPLE_LENGTH_MAX = 40;
+/** The number of distinct numbers that a column remembers. Each takes about 60 bytes. */
+const SPELLINGS_MAX = 10_000;
 
 /** Column names that suggest identifiers. An identifier's exact text matters more than its numeric value. */
 const IDENTIFIER_NAME =
   /(?:^|[^a-z])(?:version|(?:tele)?phone|tel|fax|zip|zipcode|postcode|isbn|sku|ports|ids)(?:$|[ _-]?(?:number|no|code)$)/i;
 
-const FRACTIONS = SHAPE.point | SHAPE.comma | SHAPE.pointOrGroup | SHAPE.commaOrGroup;
+const MAY_GROUP = SHAPE.pointOrGroup | SHAPE.commaOrGroup;
+const FRACTIONS = SHAPE.point | SHAPE.comma | MAY_GROUP;
 
 /** A summary of the cell shapes in one column. */
 export class ColumnProfile {
@@ -37,6 +40,10 @@ export class ColumnProfile {
   #isUneven = false;
   #hasGroups = false;
   #zero: Place | undefined;
+  /** The first cell such as `3.0`. */
+  #wholeFraction: Place | undefined;
+  /** The first line of each spelling of a number, or undefined if there are too many. */
+  #spellings: Map<string, number> | undefined = new Map();
   /** The first number or date that must be reformatted before SQLite can read it. */
   #localized: Place | undefined;
 
@@ -55,6 +62,9 @@ export class ColumnProfile {
     const shape = knownShape ?? (plain || shapeOf(text));
     if (plain === 0 && this.#localized === undefined && shape !== SHAPE.infinity) {
       if (!(shape & DATES ? ISO_DATE : SQLITE_NUMBER).test(text)) this.#localized = { line, value: text };
+    }
+    if (shape & NUMBERS && this.#spellings?.has(text) === false) {
+      if (this.#spellings.set(text, line).size > SPELLINGS_MAX) this.#spellings = undefined;
     }
     if (shape & FRACTIONS) this.#noteFraction(text, line, plain !== 0);
     if ((this.shapes & shape) === shape) return;
@@ -75,6 +85,34 @@ export class ColumnProfile {
     this.#fractionDigits ??= digits;
     if (digits !== this.#fractionDigits) this.#isUneven = true;
     if (digits > 1 && this.#zero === undefined && text.endsWith("0")) this.#zero = { line, value: text };
+    if (this.#wholeFraction === undefined && text.endsWith("0") && /[.,]0+$/.test(text)) {
+      this.#wholeFraction = { line, value: text };
+    }
+  }
+
+  /**
+   * Describes two cells that differ but are the same number, such as 1.1 and 1.10. If the column has too many
+   * values to compare, describes a cell that may be one of such a pair.
+   * @param keepsIntegers whether the column stores 3 and 3.0 as different values
+   */
+  repeatedNumber(decimal: "." | ",", keepsIntegers: boolean): string | undefined {
+    const whole = this.has(INTEGERS) && !keepsIntegers ? this.#wholeFraction : undefined;
+    if (whole === undefined && (this.#zero === undefined || !this.#isUneven)) return undefined;
+    if (this.#spellings === undefined) {
+      const padded = this.lostZero ?? whole;
+      return padded &&
+        `${place(padded)}, but the number of decimal places varies, so two values may be the same number`;
+    }
+    const seen = new Map<number, Place>();
+    for (const [value, line] of this.#spellings) {
+      if (keepsIntegers && !value.includes(decimal)) continue;
+      const number = Number(toNumberLiteral(value, decimal));
+      const other = seen.get(number);
+      if (other !== undefined && !Number.isNaN(number)) {
+        return `${place(other)} and ${place({ line, value })}, which are the same number`;
+      }
+      seen.set(number, { line, value });
+    }
   }
 
   /**
@@ -139,6 +177,8 @@ interface TypeOptions extends Pick<ReadOptions, "decimal" | "dates"> {
    * `position`. The assumption applies only if the rest of the file does not reveal the separator.
    */
   readonly assumesPoint?: (position: number) => boolean;
+  /** Whether the existing table's column at `position` stores text as it is, even if it looks like a number. */
+  readonly keepsText?: (position: number) => boolean;
 }
 
 /**
@@ -182,11 +222,9 @@ export function decideTypes(
   options: TypeOptions,
 ): Decisions {
   const { given } = options;
-  const isIdentifier = (profile: ColumnProfile, i: number) =>
-    !options.isExisting && IDENTIFIER_NAME.test(names[i] ?? "") && kindOf(profile, options) === "number" &&
-    (profile.hasTrailingZero || profile.firstConverted(".") !== undefined);
+  const identifiers = profiles.map((profile, i) => isIdentifier(profile, names[i] ?? "", options));
   const kinds = profiles.map((profile, i) =>
-    given[i] ?? (isIdentifier(profile, i) ? "text" : kindOf(profile, options))
+    given[i] ?? (identifiers[i] ? "text" : kindOf(profile, options))
   );
   const numbers = profiles.filter((_, i) => ["number", "integer", "real"].includes(kinds[i] as string));
   const dated = profiles.filter((_, i) => kinds[i] === "date");
@@ -203,7 +241,6 @@ export function decideTypes(
     dated,
   );
   const questions: Question[] = [];
-  const mayGroup = SHAPE.pointOrGroup | SHAPE.commaOrGroup;
   // If a column also contains integers such as `12`, then `1,000` probably means one thousand. That holds
   // even if other columns use a decimal comma, as in `3,99`.
   const isWhole = (each: ColumnProfile) => each.has(SHAPE.integer) && each.has(SHAPE.commaOrGroup);
@@ -212,7 +249,7 @@ export function decideTypes(
     !numbers.some((other) => other.has(COMMAS | SHAPE.commaOrGroup)) &&
     options.assumesPoint?.(profiles.indexOf(each)) === true;
   const unclear = numbers.find((each) =>
-    each.has(mayGroup) && !isAssumed(each) &&
+    each.has(MAY_GROUP) && !isAssumed(each) &&
     (decimals.of(each) === undefined ||
       (isWhole(each) && decimals.of(each, false) === undefined && decimals.of(each) === ","))
   );
@@ -226,9 +263,14 @@ export function decideTypes(
     const kind = kinds[i] as ColumnType | "number";
     const decision = kind === "number" ? numberDecision(profile, style.decimal) : {
       type: kind,
-      why: isIdentifier(profile, i) ? "its name suggests an identifier" : whyOf(profile, kind),
+      why: identifiers[i] ? "its name suggests an identifier" : whyOf(profile, kind),
     };
     return { ...decision, ...style };
+  });
+  // The decimal separator decides which spellings are the same number.
+  const types = unclear !== undefined ? [] : profiles.flatMap((profile, i) => {
+    const isOpen = given[i] === undefined && (!options.isExisting || options.keepsText?.(i) === true);
+    return isOpen && askType(profile, names[i] as string, columns[i] as Decision, options) || [];
   });
   const notes = profiles.flatMap((profile, i) =>
     given[i] === undefined
@@ -239,7 +281,12 @@ export function decideTypes(
   if (assumed !== undefined) {
     notes.push(`${place(assumed)}, which is read as a fraction; if the point groups digits, use --decimal ,`);
   }
-  return { columns, questions, notes };
+  return { columns, questions: [...questions, ...types], notes };
+}
+
+function isIdentifier(profile: ColumnProfile, name: string, options: TypeOptions): boolean {
+  return !options.isExisting && IDENTIFIER_NAME.test(name) && kindOf(profile, options) === "number" &&
+    (profile.hasTrailingZero || profile.firstConverted(".") !== undefined);
 }
 
 /** Formats an option such as `--type name=text`, quoted for a shell if necessary. */
@@ -326,6 +373,29 @@ function whyOf(profile: ColumnProfile, kind: ColumnType): string {
     ? [SHAPE.dayFirst, SHAPE.monthFirst]
     : [SHAPE.long, NUMBERS & ~INTEGERS];
   return `${place(profile.firstOf(one))}, but ${place(profile.firstOf(other))}`;
+}
+
+/** Raises a question if a column may hold either numbers or codes, and the wrong type would give wrong results. */
+function askType(
+  profile: ColumnProfile,
+  name: string,
+  { type, decimal }: Decision,
+  { isExisting }: TypeOptions,
+): Question | undefined {
+  const ask = (problem: string, numeric: ColumnType): Question => ({
+    option: "type",
+    text: `column ${quoted(name)}: ${problem}`,
+    choices: [
+      { value: `${name}=text`, meaning: "keep the values as written" },
+      { value: `${name}=${numeric}`, meaning: "store them as numbers" },
+    ],
+  });
+  const repeated = type === "real" ? profile.repeatedNumber(decimal, isExisting) : undefined;
+  if (repeated !== undefined) return ask(repeated, "real");
+  const isSpaced = profile.has(SHAPE.spaced) && !profile.has(~(INTEGERS | SHAPE.spaced | MAY_GROUP));
+  if (!isSpaced || type !== "text" || isExisting || IDENTIFIER_NAME.test(name)) return undefined;
+  const problem = `${place(profile.firstOf(SHAPE.spaced))}, which may be a number or a code`;
+  return ask(problem, profile.has(MAY_GROUP) ? "real" : "integer");
 }
 
 function askDecimal(profile: ColumnProfile): Question {

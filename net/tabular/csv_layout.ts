@@ -18,6 +18,8 @@ const DELIMITERS = ["\t", ";", "|", ","] as const;
 const DELIMITER_NAMES: Readonly<Record<string, string>> = { none: "", tab: "\t" };
 /** Matches text that looks like a title rather than a column name: a comment, a label or a long phrase. */
 const TITLE_TEXT = /^\s*(?:#|\/\/)|:|\S\s+\S+\s+\S|\S\s+\d/;
+/** Matches common labels for a totals row. */
+export const TOTAL = /^\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|somme|suma|totale|итого)[\s:]*$/iu;
 /** The maximum number of title or blank rows above a table. Further rows are treated as data. */
 const TITLE_ROWS_MAX = 20;
 
@@ -52,10 +54,11 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
   const named = /^\ufeff?"?sep=(.)"?\r?\n/i.exec(sample)?.[1];
   const quote = options.quote ?? '"';
   const escape = options.escape ?? "";
+  const comment = options.comment === "none" ? undefined : options.comment;
   const given = DELIMITER_NAMES[options.delimiter ?? ""] ?? options.delimiter ?? named;
   const candidates = given === undefined ? DELIMITERS : [given];
   const attempt = (delimiter: string) =>
-    tryDelimiter(sample, isWhole, { delimiter, quote, escape, tracksQuotes: true });
+    tryDelimiter(sample, isWhole, { delimiter, quote, escape, comment, tracksQuotes: true });
   const tried = candidates.map(attempt);
   const above = options.skip ?? (named === undefined ? 0 : 1);
   const { target } = options;
@@ -77,6 +80,7 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
     above,
     { ...options, ...sure },
     given === undefined ? delimiter : undefined,
+    hasCommentedHeader(sample, best.dialect),
   );
   const looksExported = matching.length > 0 && above === 0 && !/^[^\n]*\r/.test(sample) &&
     header.names.length === target?.columns.length;
@@ -84,7 +88,24 @@ export function findLayout(sample: string, isWhole: boolean, options: ReadOption
   const tracksQuotes = target?.columns.some(({ kind }) => convertsNothing(kind)) === true &&
     rows.some((row) => row.some((cell, i) => cell !== null && row.quoted?.has(i) !== true));
   const blank = options.blank ?? blankRule(header.names, target, looksExported);
-  return { ...header, delimiter, quote, escape, spaced: isSpaced(rows), tracksQuotes, blank, looksExported };
+  return {
+    ...header,
+    delimiter,
+    quote,
+    escape,
+    comment,
+    spaced: isSpaced(rows),
+    tracksQuotes,
+    blank,
+    looksExported,
+  };
+}
+
+/** Whether the last comment above the table has several cells, and so may hold the column names. */
+function hasCommentedHeader(sample: string, { comment, delimiter }: CsvDialect): boolean {
+  if (comment === undefined || delimiter === "") return false;
+  const lines = sample.split(/[\r\n]+/);
+  return lines[lines.findIndex((line) => !line.startsWith(comment)) - 1]?.includes(delimiter) === true;
 }
 
 /** Whether the row contains only the table's column names, ignoring trailing empty cells. */
@@ -166,15 +187,18 @@ type Header = Pick<CsvLayout, "skip" | "header" | "names" | "questions" | "notes
 /**
  * @param above the number of leading rows that are certainly not part of the table
  * @param guessed the detected delimiter, or undefined if the user or the file specified one
+ * @param isCommentedOut whether a skipped comment may be the header
  */
 function findHeader(
   all: readonly (readonly Cell[])[],
   above: number,
   options: ReadOptions,
   guessed: string | undefined,
+  isCommentedOut: boolean,
 ): Header {
   const width = usualWidth(all);
-  const { skip, question } = findStart(all, above, options, guessed);
+  const start = findStart(all, above, options, guessed);
+  const { skip, question = askTotal(all.slice(above, skip), above) } = start;
   const notes = all.slice(above, skip).flatMap((row, i) =>
     isBlank(row)
       ? []
@@ -182,7 +206,9 @@ function findHeader(
   );
   const first = all[skip] ?? [];
   const below = all.slice(skip + 1).filter((row) => !isBlank(row));
-  const found = options.header ?? (namesColumns(first, options.target) || judgeHeader(first, below));
+  const isDoubtful = isCommentedOut && !first.some((_, i) => isTypedColumn(below, i));
+  const found = options.header ??
+    (namesColumns(first, options.target) || (isDoubtful ? undefined : judgeHeader(first, below)));
   // The header may be missing one name. R omits the first column's name, and some other programs omit the
   // last column's name.
   const lacksName = found === true && options.header === undefined &&
@@ -277,6 +303,17 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
       { value: String(rowNumber - 1), meaning: "it is part of the table" },
       { value: String(rowNumber), meaning: "it is a title and is skipped" },
     ],
+  };
+}
+
+/** Raises a question if the rows that would be skipped as titles include a total. */
+function askTotal(titles: readonly (readonly Cell[])[], above: number): Question | undefined {
+  const at = titles.findIndex((row) => TOTAL.test(firstOf(row)) && row.some(isTyped));
+  if (at < 0) return undefined;
+  return {
+    option: "skip",
+    text: `row ${above + at + 1} is above the table and may be a total; to load it, move it below the header`,
+    choices: [{ value: String(above + titles.length), meaning: "the rows above the table are skipped" }],
   };
 }
 

@@ -23,6 +23,8 @@ export interface CsvDialect {
   readonly quote: string;
   /** The character that escapes a quote in a quoted cell. If empty, quotes are escaped by doubling. */
   readonly escape: string;
+  /** The character that starts a comment line. */
+  readonly comment?: string | undefined;
   /** Whether spaces after a delimiter are ignored. Spaces inside quotes are kept. */
   readonly spaced?: boolean;
   readonly tracksQuotes?: boolean;
@@ -45,7 +47,7 @@ const CR = 13;
  * The scanner's state. `start` is before a cell's first character. `closed` is after a quote that either
  * closes the cell or begins a doubled quote. `escaped` is after the escape character.
  */
-type State = "start" | "plain" | "quoted" | "closed" | "escaped";
+type State = "start" | "plain" | "quoted" | "closed" | "escaped" | "comment";
 
 export class CsvScanner {
   readonly #delimiter: number;
@@ -53,6 +55,7 @@ export class CsvScanner {
   readonly #quoteCode: number;
   /** The escape character's code, or -1 if quotes are escaped by doubling. */
   readonly #escapeCode: number;
+  readonly #commentCode: number;
   readonly #isSpaced: boolean;
   readonly #tracksQuotes: boolean;
   #state: State = "start";
@@ -66,11 +69,12 @@ export class CsvScanner {
   #skipsLf = false;
   #rows: Rows = { cells: [], lines: [] };
 
-  constructor({ delimiter, quote, escape, spaced = false, tracksQuotes = false }: CsvDialect) {
+  constructor({ delimiter, quote, escape, comment, spaced = false, tracksQuotes = false }: CsvDialect) {
     this.#delimiter = delimiter === "" ? -1 : delimiter.charCodeAt(0);
     this.#quote = quote;
     this.#quoteCode = quote === "" ? -1 : quote.charCodeAt(0);
     this.#escapeCode = escape === "" || escape === quote ? -1 : escape.charCodeAt(0);
+    this.#commentCode = comment?.charCodeAt(0) ?? -1;
     this.#isSpaced = spaced;
     this.#tracksQuotes = tracksQuotes;
   }
@@ -89,7 +93,11 @@ export class CsvScanner {
       if (this.#state === "quoted") at = this.#quoted(text, at);
       else if (this.#state === "closed") at = this.#closed(text, at);
       else if (this.#state === "escaped") at = this.#escaped(text, at);
-      else {
+      else if (
+        this.#state === "comment" || (text.charCodeAt(at) === this.#commentCode && this.#isBetweenRows)
+      ) {
+        at = this.#comment(text, at);
+      } else {
         const end = this.#simpleCells(text, at);
         at = end > at ? end : this.#plain(text, at);
       }
@@ -106,7 +114,7 @@ export class CsvScanner {
   /** Returns the last row if it has no trailing line break. */
   finish(): Rows {
     if (this.#isInQuotes) throw this.#notClosed();
-    if (this.#row.length > 0 || this.#state !== "start" || this.#before !== "") this.#endRow();
+    if (!this.#isBetweenRows && this.#state !== "comment") this.#endRow();
     return this.take();
   }
 
@@ -119,6 +127,24 @@ export class CsvScanner {
 
   get #isInQuotes(): boolean {
     return this.#state === "quoted" || this.#state === "escaped";
+  }
+
+  get #isBetweenRows(): boolean {
+    return this.#row.length === 0 && this.#state === "start" && this.#before === "";
+  }
+
+  /** Skips to the end of a comment line or of the chunk. */
+  #comment(text: string, from: number): number {
+    this.#state = "comment";
+    for (let at = from; at < text.length; at++) {
+      const code = text.charCodeAt(at);
+      if (code !== LF && code !== CR) continue;
+      this.#state = "start";
+      this.#skipsLf = code === CR;
+      this.#rowLine = ++this.#line;
+      return at + 1;
+    }
+    return text.length;
   }
 
   #notClosed(): TabularError {

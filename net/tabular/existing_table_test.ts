@@ -161,3 +161,10 @@ Deno.test("an import that is too large reports the node's own limit", async () =
       : script(request, node);
   await assert.rejects(importRows(database, "t", file, plan), /more than 4096 bytes.*split the file/);
 });
+
+Deno.test("two spellings of one number need a type only if the column could keep both", async () => {
+  await assert.rejects(cells("", ["1.1", "1.10"]), /"1.10", which are the same number/);
+  assert.equal((await cells("", ["1.1", "1.10"], { types: { v: "text" } })).values, "'1.1' '1.10'");
+  assert.equal((await cells("", ["3", "3.0"])).values, "3 3.0");
+  assert.equal((await cells("REAL", ["1.1", "1.10"])).values, "1.1 1.1");
+});

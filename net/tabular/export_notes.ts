@@ -2,7 +2,7 @@
 import type { SqlRowArray, SqlValue } from "../client/mod.ts";
 import { DATES, ISO_DATE, SHAPE, shapeOf } from "./cell_shape.ts";
 import { cut, quoted, typeOption } from "./column_types.ts";
-import { type ExportFormat, FORMULA, type WriterOptions } from "./row_writer.ts";
+import { type ExportFormat, guardFormulas, type WriterOptions } from "./row_writer.ts";
 import type { TargetColumn } from "./tabular_types.ts";
 import { looksTyped } from "./target_cells.ts";
 import { convertsNothing, findColumn, requiresNumbers } from "./target_table.ts";
@@ -91,8 +91,8 @@ export class ExportNotes {
 
   #csvProblem(value: NonNullable<SqlValue>, column: TargetColumn | undefined): string | undefined {
     const { guardsFormulas, delimiter, header = true } = this.#options;
-    if (typeof value === "string" && guardsFormulas && FORMULA.test(value)) {
-      return "which gets a leading ' so that spreadsheets do not run it; load keeps that character";
+    if (typeof value === "string" && guardsFormulas && guardFormulas(value, delimiter) !== value) {
+      return "which gets a ' so that spreadsheets do not run it as a formula; load keeps that character";
     }
     if (column === undefined || typeof value === "bigint") return undefined;
     const { kind, type } = column;

@@ -97,7 +97,6 @@ Deno.test("inspectFile() infers types from all rows and keeps doubtful numbers a
   assert.deepEqual(await column(["1,234,567.50", "12"]), ["real", 1234567.5, 12]);
   assert.deepEqual(await column(["1\u00a0234,5", "12"]), ["real", 1234.5, 12]);
   assert.deepEqual(await column(["1'234.50"]), ["real", 1234.5]);
-  assert.deepEqual(await column(["123 456 789"]), ["text", "123 456 789"]);
   assert.deepEqual(await column(["1.5", "1,5"]), ["text", "1.5", "1,5"]);
   assert.deepEqual(await column(["31.12.2024", "2024-01-02"]), ["date", "2024-12-31", "2024-01-02"]);
   // SQLite's date functions do not accept PM, UTC or an offset without a colon.

@@ -7,7 +7,7 @@ import { memoryFile } from "../../tests/support/memory_file.ts";
 import { inspectFile } from "./inspect_file.ts";
 import { readRows } from "./read_rows.ts";
 import { RowEncoder } from "./row_encoder.ts";
-import type { ReadOptions } from "./tabular_types.ts";
+import { type ReadOptions, withResponse } from "./tabular_types.ts";
 
 /** Returns the rows as SQLite receives them. The result must not depend on the chunk size. */
 async function read(content: string, options: ReadOptions = {}, name = "a.csv") {
@@ -164,4 +164,80 @@ Deno.test("JSON values keep their digits and storage classes", async () => {
   assert.equal((await json('[{"a":{"base64":"A"}}]')).rows, '["{\\"base64\\":\\"A\\"}"]');
   assert.match((await json('[{"a":0.12345678901234567890123}]')).notes, /line 1 has .* rounded/);
   assert.match((await json('[{"a":NaN,"b":-Infinity}]')).notes, /^line 1 has NaN, which is stored as NULL$/);
+});
+
+Deno.test("two spellings of one number need a type", async () => {
+  const many = Array.from({ length: 10_001 }, (_, n) => `${n}.25`);
+  const asks = async (cells: readonly string[], options?: ReadOptions) =>
+    (await inspectFile(memoryFile(`x;n\n${cells.join(";1\n")};1\n`), options)).questions.map(({ option }) =>
+      option
+    ).join();
+  for (
+    const cells of [["1.1", "2", "1.10"], ["1,10", "1,1"], ["3", "3.0"], ["0.50", "0.500"], [
+      ...many,
+      "7.250",
+    ]]
+  ) {
+    assert.equal(await asks(cells), "type", cells.at(-1));
+    for (const x of ["text", "real"] as const) assert.equal(await asks(cells, { types: { x } }), "");
+  }
+  for (
+    const cells of [["1.10", "1.10", "2.50"], ["1.9", "1.10"], ["2", "3.0"], ["1,000.5", "1.0"], [
+      ...many,
+      "1.0",
+    ]]
+  ) {
+    assert.equal(await asks(cells), "", cells.at(-1));
+  }
+  assert.equal((await read("x,n\n1.1,1\n1.10,2\n", { types: { x: "text" } })).rows, '["1.1",1]["1.10",2]');
+});
+
+Deno.test("digits that are grouped with spaces need a type, unless the column's name suggests an identifier", async () => {
+  const content = "name;x;y\nNorth;1 675;1\nSouth;950;21 300\n";
+  const { questions } = await inspectFile(memoryFile(content));
+  const options = questions.reduce(
+    (given, { option, choices }, i) => withResponse(given, option, choices[i]!.value),
+    {} as ReadOptions,
+  );
+  assert.deepEqual(await read(content, options), {
+    rows: '["North","1 675",1]["South","950",21300]',
+    notes: "",
+    asks: "",
+  });
+  assert.equal((await read("phone;n\n555 123 456;1\n")).asks, "");
+});
+
+Deno.test("comment lines are skipped or loaded only by the user's choice", async () => {
+  const clean = "code\tn\nAD\t1\nAE\t2\n";
+  const files = [
+    "# Zones\ncode\tn\nAD\t1\n# Asia\nAE\t2\n",
+    "# Zones\r\ncode\tn\r\nAD\t1\r\n#AF\t3\r\nAE\t2\r\n# end",
+    "# a comment\n".repeat(30) + clean,
+    `${clean}#\n`,
+  ];
+  for (const content of files) {
+    assert.equal((await read(content)).asks, "comment", content);
+    assert.equal((await read(content, { uneven: "fit", header: false })).asks, "comment");
+    assert.deepEqual(await read(content, { comment: "#" }), await read(clean));
+    assert.doesNotMatch((await read(content, { comment: "none" })).asks, /comment/);
+  }
+  assert.equal((await read("#code\tname\nAD\tAndorra\nAT\tAustria\n", { comment: "#" })).asks, "header");
+  assert.equal((await read("# Names\ncode\tname\nAT\tAustria\n", { comment: "#" })).asks, "");
+  const quoted = '#\t"open\na,b\n"#1","x\n# y"\n2,#\n';
+  assert.equal((await read(quoted, { comment: "#" })).rows, '["#1","x\\n# y"]["2","#"]');
+  for (const content of ["color,n\n#fff,1\n", "#,n\n1,2\n", `# Zones\n${clean}`]) {
+    assert.equal((await read(content)).asks, "", content);
+  }
+});
+
+Deno.test("a title, empty rows and another delimiter change no row, and a total is not skipped unasked", async () => {
+  const { rows } = await read("name,a,b,n\nAnn,x,y,1\nTotal,,,1\n");
+  assert.equal(rows, '["Ann","x","y",1]["Total",null,null,1]');
+  for (const title of ["Sales 2024;;;", "Total", "Year;2024"]) {
+    const found = await read(`${title}\n\nname;a;b;n\n\nAnn;x;y;1\n;;;\nTotal;;;1\n`);
+    assert.deepEqual([found.rows, found.asks], [rows, ""]);
+  }
+  const above = "Total,,,1\nname,a,b,n\nAnn,x,y,1\n";
+  assert.equal((await read(above)).asks, "skip");
+  assert.equal((await read(above, { skip: 1 })).asks, "");
 });

@@ -102,3 +102,12 @@ Deno.test("a table round-trips through CSV in every dialect and encoding", async
     { seed: SEED, numRuns: 300 },
   );
 });
+
+Deno.test("a formula is guarded wherever a spreadsheet may start a cell", () => {
+  const written = (value: string, delimiter = ",") =>
+    rowWriter("csv", ["v"], { guardsFormulas: true, delimiter }).rows([[value]]).trimEnd();
+  assert.equal(written("=1;=2;b;+3\t@4"), "'=1;'=2;b;'+3\t'@4");
+  assert.equal(written('a;"=1\n-2'), `"a;'""=1\n'-2"`);
+  assert.equal(written("a,=1", ";"), "a,'=1");
+  assert.equal(written("a-b; c,-1"), '"a-b; c,-1"');
+});

@@ -32,8 +32,18 @@ interface RowWriter {
 
 /** Without this mark, Excel assumes Windows-1252. */
 const BYTE_ORDER_MARK = "\ufeff";
-/** Matches text that spreadsheets would run as a formula, which could leak the contents of other cells. */
-export const FORMULA = /^[=+\-@\t\r]/;
+/**
+ * Match the positions where a spreadsheet would start a formula, which could leak the contents of other cells. A
+ * spreadsheet may split rows at another delimiter than the file's, and then disregards the file's quotes.
+ */
+const FORMULA = /^(?=[=+\-@\t\r])|(?<=[;\t\r\n])(?="*[=+\-@])/g;
+const FORMULA_AFTER_COMMA = /(?<=,)(?="*[=+\-@])/g;
+
+/** Inserts `'` before anything that a spreadsheet could run as a formula. */
+export function guardFormulas(text: string, delimiter = ","): string {
+  const guarded = text.replace(FORMULA, "'");
+  return delimiter === "," ? guarded : guarded.replace(FORMULA_AFTER_COMMA, "'");
+}
 
 export function rowWriter(
   format: ExportFormat,
@@ -82,8 +92,9 @@ function csvWriter(
     (definition !== undefined && names.length === 1 && /[\t;|,]/.test(text));
   const field = (value: SqlValue, position: number): string => {
     if (value === null) return nullText;
-    const isFormula = guardsFormulas && typeof value === "string" && FORMULA.test(value);
-    const text = (isFormula ? "'" : "") + formatValue(value);
+    const text = guardsFormulas && typeof value === "string"
+      ? guardFormulas(value, delimiter)
+      : formatValue(value);
     const isQuoted = text === nullText || (typeof value === "string" && needsQuotes(text, kinds[position]));
     return isQuoted ? `"${text.replaceAll('"', '""')}"` : csvField(text, delimiter);
   };

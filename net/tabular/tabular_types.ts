@@ -34,6 +34,8 @@ export interface ReadOptions {
    * default, quotes are escaped by doubling them.
    */
   readonly escape?: string;
+  /** The character that starts a comment line, or `none` if such lines are data. */
+  readonly comment?: string;
   /** Whether the first row contains the column names. */
   readonly header?: boolean;
   /** The number of leading rows to skip. */
@@ -128,7 +130,16 @@ export const CHOSEN = "you chose this type";
 
 /** An ambiguity in the file. To resolve it, inspect the file again with `option` set to one of the choices. */
 export interface Question {
-  readonly option: "decimal" | "dates" | "header" | "uneven" | "key" | "delimiter" | "skip";
+  readonly option:
+    | "decimal"
+    | "dates"
+    | "header"
+    | "uneven"
+    | "key"
+    | "delimiter"
+    | "skip"
+    | "comment"
+    | "type";
   /** A description of the ambiguity, including the line and value. */
   readonly text: string;
   readonly choices: readonly { readonly value: string; readonly meaning: string }[];
@@ -147,6 +158,7 @@ export interface FileLayout {
   readonly delimiter: string;
   readonly quote: string;
   readonly escape: string;
+  readonly comment: string | undefined;
   /** Whether spaces after a delimiter are ignored. */
   readonly spaced: boolean;
   /** The number of rows above the header, such as a title or `sep=;`. */
@@ -182,9 +194,19 @@ export interface Inspection {
   readonly options: ReadOptions;
 }
 
-/** Converts the answer to a question into the option that it sets. */
-export function toResponse(option: Question["option"], value: string): ReadOptions {
-  return { [option]: option === "header" ? value === "true" : option === "skip" ? Number(value) : value };
+/** Adds the response to a question to the options. A response to `type` has the form `COLUMN=TYPE`. */
+export function withResponse(options: ReadOptions, option: Question["option"], value: string): ReadOptions {
+  if (option === "type") {
+    const at = value.lastIndexOf("=");
+    return {
+      ...options,
+      types: { ...options.types, [value.slice(0, at)]: value.slice(at + 1) as ColumnType },
+    };
+  }
+  return {
+    ...options,
+    [option]: option === "header" ? value === "true" : option === "skip" ? Number(value) : value,
+  };
 }
 
 /** A file cannot be parsed, or a value does not fit its column. The message gives the line. */

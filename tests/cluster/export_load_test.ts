@@ -152,8 +152,27 @@ Deno.test("load reads back what export wrote", async (test) => {
     assert.equal(await Deno.readTextFile(`${cluster.directory}/t.tsv`), "a\tb\n=1\t2\n");
     assert.match(
       (await runCommand("export", "--url", url, "shop", "--table", "t", "--spreadsheet")).err,
-      /gets a leading '/,
+      /gets a '/,
     );
+  });
+
+  await test.step("load explains a long statement that it cannot split", async () => {
+    const file = `${cluster.directory}/long.sql`;
+    const rows = Array.from({ length: 10_000 }, (_, n) => `(${n}, '${"x".repeat(490)}')`);
+    await Deno.writeTextFile(file, `SELECT 1;\nINSERT INTO t SELECT 0, 0 UNION VALUES ${rows.join(",")};\n`);
+    const { err } = await runCommand("load", "--url", url, "shop", file);
+    assert.match(err, /long\.sql:2: it is longer than \d+ bytes, and only an INSERT with plain VALUES/);
+  });
+
+  await test.step("ambiguous files load with the options that the errors name", async () => {
+    const file = `${cluster.directory}/part.csv`;
+    await Deno.writeTextFile(file, "size;n\n1.1;1 675\n# newer\n1.10;950\n");
+    const load = (...options: string[]) => runCommand("load", "--url", url, "shop", file, ...options);
+    assert.match((await load()).err, /may be a comment; use --comment '#'/);
+    assert.match((await load("--comment", "#")).err, /--type '?size=text.*\nAlso: .*--type '?n=integer/);
+    await load("--comment", "#", "--type", "size=text", "--type", "n=integer");
+    const { rows } = await database.query("SELECT * FROM part", [], { rows: "arrays" });
+    assert.deepEqual(rows, [["1.1", 1675], ["1.10", 950]]);
   });
 
   await test.step("a row that violates a constraint is named by its line", async () => {

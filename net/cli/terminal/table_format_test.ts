@@ -90,7 +90,7 @@ Deno.test("formatRows() formats a REAL like SQLite without losing precision", ()
 
 Deno.test("formatRows() in spreadsheet mode escapes text that looks like a formula", () => {
   const rows: SqlValue[][] = [["=1+1", "+1", "-1"], ["@a", "\t=1", "a=1"], [-1n, -1.5, '=HYPERLINK("x")']];
-  const expected = ["id,name,data", "'=1+1,'+1,'-1", "'@a,'\t=1,a=1", '-1,-1.5,"\'=HYPERLINK(""x"")"', ""];
+  const expected = ["id,name,data", "'=1+1,'+1,'-1", "'@a,'\t'=1,a=1", '-1,-1.5,"\'=HYPERLINK(""x"")"', ""];
   assert.equal(format("spreadsheet", {}, rows), expected.join("\n"));
   assert.match(format("csv", {}, rows), /^=1\+1,\+1,-1$/m);
 });

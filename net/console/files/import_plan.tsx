@@ -5,7 +5,7 @@ import {
   type ColumnType,
   type Inspection,
   type ReadOptions,
-  toResponse,
+  withResponse,
 } from "../../tabular/tabular_types.ts";
 import { withoutFlags } from "./without_flags.ts";
 
@@ -31,13 +31,13 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
   return (
     <>
       {plan.questions.map(({ option, text, choices }) => (
-        <fieldset key={option}>
+        <fieldset key={text}>
           <legend>{text}</legend>
           {choices.map(({ value, meaning }) => (
             <button
               key={value}
               type="button"
-              onClick={() => onResponse(toResponse(option, value))}
+              onClick={() => onResponse(withResponse({ types: plan.options.types ?? {} }, option, value))}
             >
               {meaning}
             </button>

@@ -1,5 +1,5 @@
 /** Resolves ambiguities in a file by prompting on a terminal. Without a terminal, the load fails. */
-import { type Question, type ReadOptions, toResponse } from "../../../tabular/tabular_types.ts";
+import { type Question, type ReadOptions, withResponse } from "../../../tabular/tabular_types.ts";
 import type { CommandContext } from "../../command.ts";
 import { visible } from "../../../common/visible_text.ts";
 import { optionFor } from "./table_options.ts";
@@ -7,23 +7,24 @@ import { readLines } from "../../terminal/read_lines.ts";
 
 /**
  * @param name the file name for messages
- * @returns the options that the user chose. Throws if there is no terminal.
+ * @returns `given` with the options that the user chose. Throws if there is no terminal.
  */
 export async function askQuestions(
   questions: readonly Question[],
   name: string,
   { input, output }: Pick<CommandContext, "input" | "output">,
+  given: ReadOptions = {},
 ): Promise<ReadOptions> {
   if (!input.isTerminal || !output.isErrorTerminal) {
     const all = questions.map(({ option, text, choices }) => `${text}; use ${optionFor(option, choices)}`);
     throw new Error(`Cannot load ${name}: ${all.join("\nAlso: ")}`);
   }
   const lines = readLines(input.bytes());
-  let responses: ReadOptions = {};
+  let responses = given;
   try {
     for (const question of questions) {
       const value = await ask(question, lines, output);
-      responses = { ...responses, ...toResponse(question.option, value) };
+      responses = withResponse(responses, question.option, value);
     }
   } finally {
     await lines.return(undefined);

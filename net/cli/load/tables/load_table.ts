@@ -87,9 +87,9 @@ export async function loadTable(
     using draft = isLocal ? new TableDraft(table) : undefined;
     let inspection = await inspect(file, options, draft, context);
     // Answering one question can raise another. The loop terminates because each answer sets a different
-    // option.
+    // option, or another column's type.
     while (inspection.questions.length > 0) {
-      options = { ...options, ...await askQuestions(inspection.questions, source.name, context) };
+      options = await askQuestions(inspection.questions, source.name, context, options);
       inspection = await inspect(file, options, draft, context);
     }
     if (!isQuiet) context.output.stderr(describePlan(inspection, context.output.columns));

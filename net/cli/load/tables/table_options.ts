@@ -95,6 +95,12 @@ export const READ_OPTIONS = [
   },
   {
     kind: "text",
+    name: "comment",
+    value: "CHARACTER",
+    help: "skip CSV lines that start with this character; none loads them",
+  },
+  {
+    kind: "text",
     name: "key",
     value: "NAME",
     help: "key to load from a JSON file that contains several tables",
@@ -118,6 +124,7 @@ export function toReadOptions(given: OptionValues<typeof READ_OPTIONS>): ReadOpt
       delimiter: separator === "none" ? undefined : separator,
       quote: quote === "none" ? '"' : quote,
       escape,
+      comment: given.comment === "none" ? undefined : given.comment,
     })
   ) {
     if (value === undefined || value.length === 1) continue;

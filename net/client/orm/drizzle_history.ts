@@ -1,11 +1,10 @@
 /** Reads and extends Drizzle's table of applied migrations, whose columns and rules depend on the version. */
 import { readFileSync } from "node:fs";
 import type { MigrationConfig, MigrationMeta } from "drizzle-orm/migrator";
-import { warnOnce } from "../../common/warn_once.ts";
 import type { Database } from "../database.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import { sql } from "../values/sql_tag.ts";
-import { invalidArgument, isWalraftError } from "../walraft_error.ts";
+import { invalidArgument, isWalraftError, type WalraftError } from "../walraft_error.ts";
 
 /** Only Drizzle 1 names its migrations. */
 export type DrizzleMigration = MigrationMeta & { readonly name?: string };
@@ -34,7 +33,7 @@ async function readRows(db: Database, create: SqlStatement, config: MigrationCon
   return results[1]!;
 }
 
-/** Drizzle 0 applies only the migrations that are newer than every applied one. */
+/** Drizzle 0 applies only the migrations that are newer than every applied one. An older one is an error. */
 export async function historyV0(
   db: Database,
   migrations: readonly DrizzleMigration[],
@@ -46,9 +45,8 @@ export async function historyV0(
   const { rows } = await readRows(db, create, config);
   const latestMs = rows.reduce((ms, row) => Math.max(ms, row.created_at), -Infinity);
   const isPending = ({ folderMillis }: DrizzleMigration): boolean => folderMillis > latestMs;
-  for (const migration of unrecorded(migrations, rows)) {
-    if (!isPending(migration)) warnOfSkipped(db, config, migrations.indexOf(migration), latestMs);
-  }
+  const skipped = unrecorded(migrations, rows).filter((migration) => !isPending(migration));
+  if (skipped.length > 0) throw skippedError(db, config, migrations, skipped, latestMs);
   return {
     create,
     isPending,
@@ -69,12 +67,25 @@ function unrecorded(migrations: readonly DrizzleMigration[], rows: readonly Row[
   );
 }
 
-function warnOfSkipped(db: Database, config: MigrationConfig, index: number, latestMs: number): void {
+function skippedError(
+  db: Database,
+  config: MigrationConfig,
+  migrations: readonly DrizzleMigration[],
+  skipped: readonly DrizzleMigration[],
+  latestMs: number,
+): WalraftError {
   const path = `${config.migrationsFolder}/meta/_journal.json`;
-  const { tag, when } = JSON.parse(readFileSync(path, "utf8")).entries[index];
-  warnOnce(
-    `skipped migration ${tag}, which was never applied to database ${db.name}: its timestamp ${when} is not ` +
-      `later than the last applied migration's; to apply it, set its "when" in ${path} to ${latestMs + 1}`,
+  const { entries } = JSON.parse(readFileSync(path, "utf8"));
+  const fixes = skipped.map((migration, i) =>
+    `To apply ${entries[migrations.indexOf(migration)].tag}, set its "when" in ${path} to ${
+      latestMs + 1 + i
+    }. ` +
+    `If the database already has its changes, record it instead: INSERT INTO ${tableOf(config).sql} ` +
+    `(hash, created_at) VALUES ('${migration.hash}', ${migration.folderMillis})`
+  );
+  return invalidArgument(
+    `Cannot migrate database ${db.name}: Drizzle would skip ${skipped.length} of its unapplied migrations, whose ` +
+      `timestamps are not later than the last applied one (${latestMs}).\n${fixes.join("\n")}`,
   );
 }
 

@@ -170,14 +170,10 @@ test("exposes the methods of its cache", 1, async (_, { db }) => {
   assert.equal($cache.count(), 2);
 });
 
-test("warns about a migration that it skips, but not about an edited one", 1, async (orm) => {
+test("rejects a migration that would be skipped, but not an edited one", 1, async (orm) => {
   const migrationsFolder = Deno.makeTempDirSync();
-  const { warn } = console;
   using cleanup = new DisposableStack();
   cleanup.defer(() => Deno.removeSync(migrationsFolder, { recursive: true }));
-  cleanup.defer(() => void (console.warn = warn));
-  const warnings: string[] = [];
-  console.warn = (message) => warnings.push(message);
   Deno.mkdirSync(`${migrationsFolder}/meta`);
   const apply = (journal: Record<string, number>, comment = "") => {
     const entries = Object.entries(journal).map(([tag, when]) => ({ tag, when }));
@@ -189,13 +185,13 @@ test("warns about a migration that it skips, but not about an edited one", 1, as
   };
   await apply({ first: 200 });
   await apply({ first: 200 }, "-- edited");
-  assert.equal(warnings.length, 0);
-  await apply({ first: 200, older: 100, tied: 200 });
-  assert.deepEqual(warnings.map((text) => /skipped migration (\w+).* to 201$/.exec(text)?.[1]), [
-    "older",
-    "tied",
-  ]);
-  await apply({ first: 200, older: 201 });
+  const error = await apply({ first: 200, older: 100, tied: 200, newer: 300 }).catch((error) => error);
+  assert.equal(error?.code, "invalid_argument");
+  assert.match(error.message, /apply older.* to 201\..*\n.*apply tied.* to 202\./);
+  await assert.rejects(orm.all(sql`SELECT * FROM newer`));
+  await orm.run(sql.raw(/INSERT .*$/.exec(error.message)![0]));
+  await apply({ first: 200, older: 201, tied: 200, newer: 300 });
+  await assert.rejects(orm.all(sql`SELECT * FROM tied`));
   assert.deepEqual(await orm.all(sql`SELECT * FROM older`), []);
 });
 

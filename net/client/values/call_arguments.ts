@@ -1,9 +1,8 @@
 /** Validates and converts the arguments of database methods. */
 import { parseControl } from "../../../core/sql_text/control.ts";
 import { keywordOf, statementsOf } from "../../../core/sql_text/statements.ts";
-import { warnOnce } from "../../common/warn_once.ts";
 import { type DateFormat, withStoredDates } from "./dates.ts";
-import { misnumberedWarning } from "./numbered_names.ts";
+import { rejectMisnumbered } from "./numbered_names.ts";
 import type { AsOf, RunOptions, SqlParameters, SqlQuery, SqlStatement } from "./row_types.ts";
 import { invalidArgument, type WalraftError } from "../walraft_error.ts";
 import { plainDate } from "../../common/plain_date.ts";
@@ -92,8 +91,7 @@ export function toStatement({ dates }: ValueDefaults, statement: string | SqlSta
   if (typeof statement === "string") return { sql: statement };
   if (statement === undefined || statement === null) throw notAStatement(statement);
   const { sql, params } = statement;
-  const warning = Array.isArray(params) && params.length > 1 ? misnumberedWarning(sql) : undefined;
-  if (warning !== undefined) warnOnce(warning);
+  if (Array.isArray(params) && params.length > 1) rejectMisnumbered(sql);
   return withStoredDates(statement, dates);
 }
 

@@ -1,7 +1,7 @@
-import { deepStrictEqual, equal, match, rejects, throws } from "node:assert/strict";
+import { deepStrictEqual, equal, rejects, throws } from "node:assert/strict";
 import { connect } from "../mod.ts";
 import { local } from "../procedures/local/local.ts";
-import { misnumberedWarning } from "./numbered_names.ts";
+import { rejectMisnumbered } from "./numbered_names.ts";
 import { sql } from "./sql_tag.ts";
 
 Deno.test("options may directly follow a template, but parameters may not", async () => {
@@ -95,24 +95,24 @@ Deno.test("a misspelled option or an invalid value fails, and changes nothing", 
   deepStrictEqual(await db.first("SELECT a FROM t"), { a: 1 });
 });
 
-Deno.test("a numbered name causes a warning exactly if SQLite binds another value to it", async () => {
+Deno.test("a numbered name is rejected exactly if SQLite would bind another value to it", async () => {
   const db = local();
-  const warnings: string[] = [];
-  const { warn } = console;
-  console.warn = (text) => warnings.push(text);
+  const error = { code: "invalid_argument", message: /\$2 .* value 1 .* write \?1/ };
+  const update = { sql: "UPDATE t SET n = $2 WHERE id = $1", params: [1, 2] };
   try {
-    deepStrictEqual(await db.first("SELECT $2 AS a, $1 AS b", [1, 2]), { a: 1, b: 2 });
-    await db.first("SELECT $2, $1", { 1: 1, 2: 2 });
+    await db.batch(["CREATE TABLE t (id, n)", "INSERT INTO t VALUES (2, 0)"]);
+    await rejects(db.execute(update.sql, update.params), error);
+    await rejects(db.batch(["DELETE FROM t", update]), error);
+    await rejects(db.transaction((tx) => tx.execute(update.sql, update.params)), error);
+    deepStrictEqual(await db.first("SELECT * FROM t"), { id: 2, n: 0 });
+    deepStrictEqual(await db.first("SELECT $2 AS a, $1 AS b", { 1: 1, 2: 2 }), { a: 2, b: 1 });
   } finally {
-    console.warn = warn;
     db.close();
   }
-  equal(warnings.length, 1);
-  match(warnings[0]!, /\$2 gets value 1 .* write \?1/);
   for (const list of ["$1, $2, $1", "?2, ?1, $3", "?, :a, $3", "'$2', $1 -- $3", "a$2, $1"]) {
-    equal(misnumberedWarning(`SELECT ${list}`), undefined, list);
+    rejectMisnumbered(`SELECT ${list}`);
   }
   for (const list of ["$1, $3", "?, $1", ":2, :1"]) {
-    match(misnumberedWarning(`SELECT ${list}`)!, /gets value/);
+    throws(() => rejectMisnumbered(`SELECT ${list}`), /would get value/);
   }
 });

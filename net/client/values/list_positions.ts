@@ -14,19 +14,12 @@ const COMPARISON = /^(?:[<>=!]+|IS|NOT|DISTINCT|FROM|BETWEEN|AND|WHEN|IN)$/;
 const BEFORE_VALUE =
   /^(?:SELECT|ALL|SET|WHERE|ON|HAVING|OR|CASE|THEN|ELSE|LIKE|GLOB|MATCH|REGEXP|ESCAPE|LIMIT|OFFSET|BY|RETURNING)$/;
 const CLAUSE = /^(?:VALUES|SELECT|SET|BY|RETURNING|LIMIT)$/;
-/** Keywords after which a value is not stored directly. */
-const ENDS_STORED = /^(?:FROM|WHERE|ON|WHEN|BY|RETURNING|LIMIT)$/;
 
 /** The position of an array in a statement's text. */
 export interface ListPosition {
   /** The offset of its opening parenthesis. */
   readonly offset: number;
   readonly length: number;
-}
-
-export interface MisplacedList extends ListPosition {
-  /** Whether the statement would store the array's element in place of the array. */
-  readonly isStored: boolean;
 }
 
 /** The whole text, or the text between two parentheses. */
@@ -38,35 +31,26 @@ interface Group {
   readonly tokens: string[];
   /** Whether a comma separates rows or list items here, as opposed to single values. */
   hasRows: boolean;
-  /** Whether the values here belong to INSERT or SET. */
-  isStored: boolean;
 }
 
 /**
- * Returns the arrays that are certainly misplaced. In a SQL fragment, an array's meaning may depend on
+ * Returns the first array that is certainly misplaced. In a SQL fragment, an array's meaning may depend on
  * the SQL before the fragment. Such an array is checked later, when the fragment is embedded.
  */
-export function misplacedLists(text: string, lists: readonly ListPosition[]): MisplacedList[] {
-  const misplaced: MisplacedList[] = [];
+export function findMisplacedList(text: string, lists: readonly ListPosition[]): ListPosition | undefined {
   const byOffset = new Map(lists.map((list) => [list.offset, list]));
   const found = [...tokensOf(text)];
   const tokens = found.map((token) => token.text.toUpperCase());
-  const groups: Group[] = [{ tokens: [], hasRows: true, isStored: false }];
+  const groups: Group[] = [{ tokens: [], hasRows: true }];
   for (const [i, token] of tokens.entries()) {
     const group = groups.at(-1)!;
     const last = group.tokens.at(-1);
     if (token === "=" && /^[<>=!]$/.test(last ?? "")) group.tokens.push(group.tokens.pop() + token);
     else if (token === "(") {
       const list = byOffset.get(found[i]!.start);
-      if (list !== undefined && isMisplaced(list, group, tokens.slice(i + 3, i + 8))) {
-        misplaced.push({ ...list, isStored: group.isStored && /^(?:[=,]|SELECT)?$/.test(last ?? "") });
-      }
+      if (list !== undefined && isMisplaced(list, group, tokens.slice(i + 3, i + 8))) return list;
       const isStart = last === undefined && groups.length === 1;
-      groups.push({
-        tokens: [],
-        hasRows: isStart || last === "IN" || last === "JSON_ARRAY",
-        isStored: group.isStored,
-      });
+      groups.push({ tokens: [], hasRows: isStart || last === "IN" || last === "JSON_ARRAY" });
       group.tokens.push(takesList(last) ? "name()" : "()");
     } else if (token === ")") {
       if (groups.length > 1) groups.pop();
@@ -74,11 +58,9 @@ export function misplacedLists(text: string, lists: readonly ListPosition[]): Mi
     } else {
       group.tokens.push(token);
       if (CLAUSE.test(token)) group.hasRows = token === "VALUES";
-      if (token === "INTO" || token === "SET") group.isStored = true;
-      else if (ENDS_STORED.test(token)) group.isStored = false;
     }
   }
-  return misplaced;
+  return undefined;
 }
 
 function takesList(token: string | undefined): boolean {

@@ -4,9 +4,8 @@
  */
 import { toPlainText } from "../../../core/base/json/json_tags.ts";
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
-import { type ListPosition, misplacedLists } from "./list_positions.ts";
+import { findMisplacedList, type ListPosition } from "./list_positions.ts";
 import { pack } from "../../common/packed_json.ts";
-import { warnOnce } from "../../common/warn_once.ts";
 import type { SqlArgument, SqlParameter, SqlQuery, SqlRow } from "./row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
@@ -44,10 +43,7 @@ function listsOf(part: object, offset: number): ListPosition[] {
   return LISTS.get(part)?.map((list) => ({ ...list, offset: list.offset + offset })) ?? [];
 }
 
-/**
- * Warns about arrays that appear where SQL expects one value.
- * @throws WalraftError invalid_argument if such an array would be stored, or does not have exactly one element
- */
+/** @throws WalraftError invalid_argument if an array appears where SQL expects one value */
 function checked<Row extends object>(
   text: string,
   params: readonly SqlParameter[],
@@ -55,13 +51,13 @@ function checked<Row extends object>(
 ): Sql<Row> {
   const result = new Sql<Row>(text, params);
   if (lists.length === 0) return result;
-  for (const { offset, length, isStored } of misplacedLists(text, lists)) {
-    const place = `an array after "${text.slice(0, offset).trim().slice(-CONTEXT_LENGTH)}"`;
-    const fix = "use sql.json(array) to store JSON, or IN to match its elements";
-    if (isStored || length !== 1) {
-      throw invalidArgument(`Cannot bind ${place}: SQL expects one value there; ${fix}`);
-    }
-    warnOnce(`${place} is bound as its only element; ${fix}`);
+  const misplaced = findMisplacedList(text, lists);
+  if (misplaced !== undefined) {
+    const before = text.slice(0, misplaced.offset).trim().slice(-CONTEXT_LENGTH);
+    throw invalidArgument(
+      `Cannot bind an array after "${before}": SQL expects one value there; use sql.json(array) for JSON, ` +
+        "or IN to match its elements",
+    );
   }
   LISTS.set(result, lists);
   return result;

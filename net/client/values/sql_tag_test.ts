@@ -73,7 +73,7 @@ Deno.test("sql.identifier() quotes any name so that native SQLite reads it back"
   db.close();
 });
 
-Deno.test("sql`` rejects an array that would be stored as one value", () => {
+Deno.test("sql`` rejects an array where SQL expects one value", () => {
   const one = ["bug"];
   const misplaced = [
     () => sql`UPDATE task SET labels = ${one}`,
@@ -87,6 +87,10 @@ Deno.test("sql`` rejects an array that would be stored as one value", () => {
     () => sql`INSERT INTO task VALUES ${sql.join([[1, one as never]])}`,
     () => sql`INSERT INTO task VALUES ${sql.join([sql`(${1}, ${2})`, sql`(${1}, ${one})`])}`,
     () => sql`INSERT INTO task SELECT 1, ${one}`,
+    () => sql`SELECT * FROM task WHERE labels = ${one}`,
+    () => sql`DELETE FROM task WHERE labels <> ${one}`,
+    () => sql`SELECT * FROM task WHERE ${sql`labels LIKE ${one}`}`,
+    () => sql`SELECT * FROM json_each(${one})`,
   ];
   for (const make of misplaced) assert.throws(make, /sql\.json/, String(make));
 });

@@ -33,6 +33,11 @@ const RETRIES = 10;
 const RETRIES_MAX = 1_000;
 /** The latest timestamp that a JavaScript Date can represent. */
 const TIME_MAX = 8.64e15;
+/** The years 1973 to 2286 in milliseconds. A time in seconds is lower, and one in microseconds is higher. */
+const PLAUSIBLE_MS_MIN = 1e11;
+const PLAUSIBLE_MS_MAX = 1e13;
+/** The year 2001 in seconds, which is January 12, 1970 in milliseconds. */
+const PLAUSIBLE_SECONDS_MIN = 1e9;
 const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 
 /** The number of unknown fields to examine in one object. Comparing names is slow and cannot be interrupted. */
@@ -162,12 +167,25 @@ function toNewJob(tables: SystemTables, fields: Fields): NewJob {
 /** Reads a time given as milliseconds since 1970 or as an ISO 8601 string. */
 function timeOf(tables: SystemTables, fields: Fields, field: string): number {
   const value = fields[field];
+  if (typeof value === "number" && value !== 0 && (value < PLAUSIBLE_MS_MIN || value > PLAUSIBLE_MS_MAX)) {
+    throw wrong(
+      field,
+      `is ${value}, which is not a plausible time in milliseconds since 1970; multiply seconds by 1000, ` +
+        "send a string such as 2026-11-21T10:00:00Z, or use delay_ms for a duration",
+    );
+  }
   if (typeof value !== "string") return numberOf(fields, field, tables.nowMs, 0, TIME_MAX);
   // Check the date as well, because SQLite would interpret February 31 as a day in March.
   const read = `SELECT CAST(round(1000 * unixepoch(?1, 'subsec')) AS INTEGER) AS ms
     WHERE date(substr(?1, 1, 10), '+0 days') = substr(?1, 1, 10)`;
   const ms = ZONED_TIME.test(value) ? tables.all(read, value)[0]?.ms : null;
-  if (typeof ms === "number") return ms;
+  if (typeof ms === "number") {
+    if (ms < PLAUSIBLE_SECONDS_MIN || ms >= PLAUSIBLE_MS_MIN) return ms;
+    throw wrong(
+      field,
+      `is "${value}", which looks like seconds that were read as milliseconds; multiply them by 1000`,
+    );
+  }
   throw wrong(
     field,
     `is "${value}": it must be a valid date and time with a time zone, as in 2026-11-21T10:00:00Z`,

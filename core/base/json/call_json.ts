@@ -5,7 +5,7 @@
  */
 import type { ProcedureCall } from "../../sql_text/call_statement.ts";
 import { NodeError } from "../errors.ts";
-import { type JsonFields, tagName, toPlainText, validTag } from "./json_tags.ts";
+import { type JsonFields, type JsonTag, tagName, toPlainText, validTag } from "./json_tags.ts";
 import { LIMITS } from "../limits.ts";
 
 /** The input of a call as tagged JSON. */
@@ -19,6 +19,8 @@ interface Conversion {
   readonly isPlain: boolean;
   /** Whether to wrap malformed tags in `{"object":…}`. Older modules and clients cannot read them unwrapped. */
   readonly escapes: boolean;
+  /** Whether `{"object":{…}}` is always a wrapper. In an input, it is one only if its content looks like a tag. */
+  readonly isStored: boolean;
   isChanged: boolean;
 }
 
@@ -35,7 +37,7 @@ const INTEGER_DIGITS_MAX = 10_000;
  */
 export function readCallInput(call: ProcedureCall, text: string, isForModule: boolean): CallInput {
   const isPlain = call.isPlain === true;
-  const conversion = { isPlain, escapes: isPlain || isForModule, isChanged: false };
+  const conversion = { isPlain, escapes: isPlain || isForModule, isStored: false, isChanged: false };
   try {
     const reviver = (_key: string, value: unknown, context?: { readonly source?: string }): unknown =>
       typeof value === "number" ? readNumber(value, context?.source ?? String(value), isPlain) : value;
@@ -64,7 +66,7 @@ export function writeCallResult({ isPlain }: ProcedureCall, text: string): strin
  * @throws NodeError if the value is nested too deeply
  */
 export function readStoredJson(text: string, escapes: boolean): unknown {
-  return convert(JSON.parse(text), { isPlain: false, escapes, isChanged: false }, 0);
+  return convert(JSON.parse(text), { isPlain: false, escapes, isStored: true, isChanged: false }, 0);
 }
 
 /**
@@ -115,7 +117,7 @@ function convert(value: unknown, conversion: Conversion, depth: number): unknown
   if (value === Infinity || value === -Infinity) return changed({ real: String(value) });
   if (Object.is(value, -0) && conversion.escapes) return changed({ real: "-0.0" });
   if (typeof value !== "object" || value === null) return value;
-  const tag = conversion.isPlain ? undefined : validTag(value);
+  const tag = tagOf(value, conversion);
   const content = tag === undefined ? value : (value as JsonFields)[tag];
   if (typeof content === "bigint") return changed({ real: String(content) });
   if (tag !== undefined && tag !== "object") return value;
@@ -125,6 +127,12 @@ function convert(value: unknown, conversion: Conversion, depth: number): unknown
   if (tag !== undefined || tagName(fields) === undefined) return value;
   // Converting the object's fields can turn a malformed tag into a valid one.
   return conversion.escapes || validTag(fields) !== undefined ? changed({ object: fields }) : value;
+}
+
+function tagOf(value: object, { isPlain, isStored }: Conversion): JsonTag | undefined {
+  const tag = isPlain ? undefined : validTag(value);
+  if (tag !== "object" || isStored) return tag;
+  return tagName((value as JsonFields).object as object) === undefined ? undefined : tag;
 }
 
 function tooDeep(): NodeError {

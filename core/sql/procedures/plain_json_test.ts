@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { bundleModule } from "../../../net/cli/procedures/bundle_module.ts";
+import { unpack } from "../../../net/common/packed_json.ts";
+import { readStoredJson } from "../../base/json/call_json.ts";
 import { deployModule } from "../../../tests/support/script_module.ts";
 import { errorOf, SqlDatabase } from "../../../tests/support/sql_database.ts";
 
@@ -70,6 +72,11 @@ Deno.test("an older module reads malformed tags as objects, and long integers ex
     ['{"object":[1]}', '{"object":[1]}'],
     ['{"object":1234567890123456789}', '{"object":1234567890123456789}'],
     ['{"object":{"int64":"5"}}', '{"int64":"5"}'],
+    ['{"object":{"id":1}}', '{"object":{"id":1}}'],
+    ['{"data":{"object":{}}}', '{"data":{"object":{}}}'],
+    ['[{"object":{"id":{"int64":"5"},"real":1}}]', '[{"object":{"id":5,"real":1}}]'],
+    ['{"object":{"real":"estate"}}', '{"real":"estate"}'],
+    ['{"object":{"object":{"id":1}}}', '{"object":{"id":1}}'],
     ['{"int64":"5"}', "5"],
     ['{"base64":"AAEC"}', '{"base64":"AAEC"}'],
   ];
@@ -80,6 +87,11 @@ Deno.test("an older module reads malformed tags as objects, and long integers ex
     assert.equal(call("cache.get", '{"key":"k"}'), arrived);
   }
   assert.equal(call("m.remember", '{"value":1152921504606847000}', "tagged"), "[1152921504606847000,null]");
+});
+
+Deno.test("a stored value loses a wrapper that it does not need", () => {
+  const stored = JSON.stringify(readStoredJson('{"object":{"id":1}}', true));
+  assert.deepEqual(unpack(JSON.parse(stored)), { id: 1 });
 });
 
 Deno.test("deep nesting and numbers that would lose precision are rejected", async () => {

@@ -156,7 +156,7 @@ export const BatchRequestBody = z.strictObject({
 /** The input is not validated here. It is validated where the procedure runs. */
 const CallInput = z.unknown().describe(
   'Any JSON value. Unless json=plain is set, {"int64":"…"} is a bigint, {"base64":"…"} is bytes, {"real":"Infinity"} is a ' +
-    'number, and {"object":{…}} is the inner object. Results use the same encoding.',
+    'number, and {"object":{…}} is the inner object if that looks like a tag. Results use the same encoding.',
 );
 
 /** `names` has the same limit as in `jobs.take`. `databases` is limited because each change is matched against it. */

@@ -28,6 +28,7 @@ import { isCertainlyRead } from "../values/call_arguments.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import type { CallOptions, SqlParameters } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
+import { type LockRow, MigrationLock } from "./migration_lock.ts";
 import { emptyIfMissing, type Target } from "./missing_database.ts";
 import { requireDatabase } from "./require_database.ts";
 import { hasKeywords } from "../../../core/sql_text/keywords.ts";
@@ -93,6 +94,7 @@ const RECORDS_MIGRATION = /^insert into \S+ \("name", "timestamp"\) values/;
 /** Holds at most one transaction, and no socket. */
 class Connection implements DatabaseConnection {
   #isMigrating = false;
+  #lock: MigrationLock | undefined;
   /** Set while the migrator's transaction is open. */
   #triggers: TriggerWatch | undefined;
   readonly database: Database;
@@ -111,9 +113,18 @@ class Connection implements DatabaseConnection {
     this.database = database;
   }
 
-  async startMigrating(): Promise<void> {
+  async startMigrating(row: LockRow): Promise<void> {
     this.#isMigrating = true;
-    await this.#watchTriggers();
+    // An open transaction contains all migrations, so its write lock excludes other migrators.
+    if (this.#own !== undefined || this.#attempt !== undefined) return await this.#watchTriggers();
+    this.#lock = new MigrationLock(this.database, row);
+    await this.#lock.acquire();
+  }
+
+  async releaseLock(): Promise<void> {
+    const lock = this.#lock;
+    this.#lock = undefined;
+    await lock?.release();
   }
 
   /** Depending on its version, Kysely begins its transaction before or after it takes the migration lock. */
@@ -178,6 +189,7 @@ class Connection implements DatabaseConnection {
     signal?: AbortSignal,
   ): Promise<QueryResult<Row>> {
     if (this.#mayBeLate) await this.#rejectIfLate();
+    if (this.#lock !== undefined && (this.#attempt ?? this.#own) === undefined) await this.#lock.confirm();
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
     const mode = this.#isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
     const text = mode === undefined ? sql : modeStatement(mode);
@@ -226,7 +238,14 @@ class Connection implements DatabaseConnection {
       if (this.#attempt !== undefined) return;
       const mode = accessMode === "read only" ? "read" : "immediate";
       this.#own = await this.database.begin({ mode, ...this.#isMigrating && { timeoutMs: LONGEST_MS } });
-      await this.#watchTriggers();
+      try {
+        if (mode === "immediate") await this.#lock?.confirmIn(this.#own);
+        await this.#watchTriggers();
+      } catch (error) {
+        // Kysely does not roll back after a failed begin.
+        await this.end("rollback");
+        throw error;
+      }
     });
   }
 
@@ -241,6 +260,7 @@ class Connection implements DatabaseConnection {
     // After a failure, the ended transaction stays in place, so that late statements cannot autocommit.
     await this.#logAs(how, async () => await this.#own?.[how]());
     this.#own = undefined;
+    this.#lock?.resume();
     this.#hasJustRolledBack = how === "rollback";
   }
 
@@ -280,7 +300,6 @@ function connectionOf<Tables>(pinned: Kysely<Tables>): Promise<Connection> {
   );
 }
 
-/** Migrations run in one transaction, whose write lock excludes other migrators. */
 class Adapter extends SqliteAdapter {
   override get supportsTransactionalDdl(): boolean {
     return true;
@@ -291,8 +310,12 @@ class Adapter extends SqliteAdapter {
     return true;
   }
 
-  override async acquireMigrationLock(pinned: Kysely<unknown>): Promise<void> {
-    await (await connectionOf(pinned)).startMigrating();
+  override async acquireMigrationLock(pinned: Kysely<unknown>, row: LockRow): Promise<void> {
+    await (await connectionOf(pinned)).startMigrating(row);
+  }
+
+  override async releaseMigrationLock(pinned: Kysely<unknown>): Promise<void> {
+    await (await connectionOf(pinned)).releaseLock();
   }
 }
 

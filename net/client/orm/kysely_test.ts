@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { CompiledQuery, type Generated, Kysely, type Migration, Migrator, sql } from "kysely";
 import { atFirstCommit, ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { answer, ScriptedNode } from "../../../tests/support/scripted_node.ts";
+import { NEVER_ABORTED } from "../calls/signals.ts";
 import { connect } from "../client.ts";
 import { transactionWithReruns, WalraftDialect } from "./kysely.ts";
 
@@ -124,6 +125,46 @@ test(
     assert.deepEqual((await db.query("SELECT p FROM c")).rows, [{ p: 1 }]);
   },
 );
+
+function migrateWith(db: Orm, up: (orm: Orm) => Promise<unknown>, disableTransactions = true) {
+  const migrations = { a: { up: async (orm: Orm) => void await up(orm) } };
+  const provider = { getMigrations: () => Promise.resolve(migrations) };
+  return new Migrator({ db, provider, disableTransactions }).migrateToLatest();
+}
+
+test("applies a slow migration once without transactions", 1, async (orm, { db, runtime }) => {
+  let runs = 0;
+  const up = async (pinned: Orm) => {
+    await pinned.transaction().execute((trx) => insert(trx, ++runs));
+    await runtime.sleep(30_000, NEVER_ABORTED);
+  };
+  const outcomes = await Promise.all([migrateWith(orm, up), migrateWith(orm, up), migrateWith(orm, up)]);
+  assert.deepEqual(outcomes.map(({ error, results }) => error ?? results?.length).sort(), [0, 0, 1]);
+  assert.deepEqual(await values(orm), [1]);
+  assert.deepEqual(await db.first("SELECT is_locked FROM kysely_migration_lock"), { is_locked: 0 });
+});
+
+test("stops a migrator that lost its lock, and takes the lock of a dead one", 1, async (orm, fixture) => {
+  const steps = [
+    (pinned: Orm) => insert(pinned, "late"),
+    (pinned: Orm) => pinned.transaction().execute((trx) => insert(trx, "late")),
+  ];
+  for (const step of steps) {
+    const { error } = await migrateWith(orm, async (pinned) => {
+      await fixture.db.execute("UPDATE kysely_migration_lock SET is_locked = 'dead:1'");
+      await fixture.runtime.sleep(5_000, NEVER_ABORTED);
+      await step(pinned);
+    });
+    assert.match(String(error), /another migrator took the lock/);
+  }
+  assert.equal((await migrateWith(orm, (trx) => insert(trx, 1), false)).error, undefined);
+  assert.deepEqual(await values(orm), [1]);
+});
+
+test("does not block its own long migration by renewing the lock", 1, async (orm, { runtime }) => {
+  const up = (trx: Orm) => runtime.sleep(20_000, NEVER_ABORTED).then(() => insert(trx, 1));
+  assert.equal((await migrateWith(orm, up, false)).error, undefined);
+});
 
 test("logs transaction control, and returns counters only for writes", 1, async (_, { db }) => {
   const logged: string[] = [];

@@ -90,6 +90,10 @@ export const REMOVED: readonly Removal[] = [
     changelog: "`--jwks-reject-bound` is on by default",
     losses: /^\w+ --jwks-reject-bound: the default was false$/,
   },
+  {
+    changelog: "In a nested Drizzle transaction, do not await a later sibling",
+    losses: /Transaction\.setDeadline of walraft$/,
+  },
 ];
 
 /** Results that have changed. Each names the reference that shows the correct one. */

@@ -28,9 +28,9 @@ export function release(owner: object): void {
   if (owners.delete(owner) && owners.size === 0 && !("WebSocketPair" in globalThis)) storage?.disable();
 }
 
-/** Whether the callback of `owner` started the running code. Undefined if the runtime cannot tell. */
-export function isStartedBy(owner: object): boolean | undefined {
-  return storage ? storage.getStore()?.includes(owner) === true : undefined;
+/** Returns the owners whose callbacks started the running code. Undefined if the runtime cannot tell. */
+export function currentOwners(): readonly object[] | undefined {
+  return storage ? storage.getStore() ?? [] : undefined;
 }
 
 function newStorage(): Storage | null {

@@ -7,7 +7,7 @@ import type { Database } from "../database.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import type { CallOptions } from "../values/row_types.ts";
 import { knownOptions } from "../values/option_checks.ts";
-import { amended, invalidArgument } from "../walraft_error.ts";
+import { amended, invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { setupV0, setupV1 } from "./drizzle_sessions.ts";
 import {
   type AnySchema,
@@ -21,8 +21,7 @@ import {
   type Setup,
 } from "./drizzle_version.ts";
 import { emptyIfMissing } from "./missing_database.ts";
-import type { Level } from "./nested_level.ts";
-import { NestedTransactions } from "./nested_transactions.ts";
+import { type Level, NestedTransactions } from "./nested_transactions.ts";
 import { requireDatabase } from "./require_database.ts";
 
 type Schema = AnySchema;
@@ -98,7 +97,10 @@ export class WalraftDatabase<S extends Schema = NoSchema> extends Base<S> {
       await tx.commit();
       return value;
     } catch (cause) {
-      await tx.rollback().catch((error) => Promise.reject(amended(error, { cause })));
+      await tx.rollback().catch((error) => {
+        // The node may have ended the transaction during a long wait, whose error explains more.
+        if (!isWalraftError(cause, "timeout")) throw amended(error, { cause });
+      });
       throw cause;
     }
   }

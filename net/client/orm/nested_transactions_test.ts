@@ -5,10 +5,9 @@ import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";
 import { drizzle, type WalraftDatabase, type WalraftTransaction } from "./drizzle.ts";
-import { OuterReads } from "./outer_reads.ts";
-import { READ_BYTES_MAX, TEXTS_MAX } from "./remembered_reads.ts";
 
 const t = sqliteTable("t", { id: integer().primaryKey() });
+const SHORT = { timeoutMs: 2_000 };
 const MINE = new Error("mine");
 
 type Body = (orm: WalraftDatabase, sleep: (ms: number) => Promise<void>) => Promise<void>;
@@ -70,13 +69,15 @@ test(
 );
 
 test(
-  "see the writes that their parent started together with them",
-  [1, 2],
+  "run in the order in which they and their parent's statements started",
+  [1],
   (orm) =>
     orm.transaction(async (tx) => {
-      const count = tx.transaction(async (inner) => await inner.$count(t));
-      assert.deepEqual(await Promise.all([count, add(tx, 1)]), [1, undefined]);
-      assert.deepEqual(await statuses([addNested(tx, 9, 9), add(tx, 2)]), ["rejected", "fulfilled"]);
+      const count = () => tx.transaction(async (inner) => await inner.$count(t));
+      const before = count();
+      const write = tx.insert(t).values({ id: 1 }).execute();
+      assert.deepEqual([await count(), await before], [1, 0]);
+      await write;
     }),
 );
 
@@ -113,14 +114,48 @@ test("run nothing after their rollback", [5], (orm, sleep) =>
     await add(tx, 5);
   }));
 
-test("admit a write that they await, and then cannot roll back alone", [1], async (orm, sleep) => {
-  const run = (id: number, end: () => void) =>
-    orm.transaction(async (tx) => {
-      const write = sleep(10).then(() => add(tx, id));
-      await tx.transaction(() => write.then(end)).catch(() => {});
-    });
-  await run(1, () => {});
-  await assert.rejects(run(2, () => assert.fail()), /would also undo/);
+test("finish before their parent's write, however slow they are", [8], async (orm, sleep) => {
+  await orm.insert(t).values({ id: 10 });
+  await orm.transaction((tx) =>
+    Promise.all([
+      tx.transaction(async (inner) => {
+        const [row] = await inner.select().from(t);
+        await sleep(3_000);
+        await inner.update(t).set({ id: row!.id - 1 });
+      }),
+      sleep(500).then(() => tx.update(t).set({ id: sql`id - 1` })),
+    ])
+  );
+});
+
+test("hide the changes that they undo from their parent", [], (orm, sleep) =>
+  orm.transaction(async (tx) => {
+    const failing = tx.transaction((inner) => add(inner, 1).then(() => sleep(100)).then(() => add(inner, 1)));
+    const count = sleep(50).then(() => tx.$count(t));
+    assert.deepEqual(await statuses([failing, count]), ["rejected", "fulfilled"]);
+    assert.equal(await count, 0);
+  }));
+
+test("roll everything back if they await work that waits for them", [], async (orm, sleep) => {
+  const laterWork = [(tx: WalraftTransaction) => add(tx, 2), (tx: WalraftTransaction) => addNested(tx, 2)];
+  // The longer timeout exceeds the time for which a node keeps an idle transaction.
+  for (const config of [SHORT, { timeoutMs: 90_000 }, { timeoutMs: 90_000, rerun: true }]) {
+    for (const later of laterWork) {
+      const outer = orm.transaction(async (tx) => {
+        const waiting = sleep(10).then(() => later(tx));
+        await statuses([tx.transaction((inner) => add(inner, 1).then(() => waiting)), waiting]);
+      }, config);
+      await assert.rejects(outer, { code: "timeout", message: /must not await a later sibling/ });
+    }
+  }
+});
+
+test("do not delay the timeout of a wait if they never end", [], async (orm) => {
+  const outer = orm.transaction(
+    (tx) => statuses([tx.transaction(() => new Promise(() => {})), add(tx, 1)]),
+    SHORT,
+  );
+  await assert.rejects(outer, { code: "timeout" });
 });
 
 test("fail if they never get their turn", [], async (orm, sleep) => {
@@ -131,26 +166,8 @@ test("fail if they never get their turn", [], async (orm, sleep) => {
     busy.catch(() => {});
     await addNested(tx, 1);
   }, { timeoutMs: 200 });
-  await assert.rejects(starved, { code: "timeout", message: /another nested transaction/ });
+  await assert.rejects(starved, { code: "timeout", message: /nested transaction to end/ });
 });
-
-const SHORT = { timeoutMs: 2_000 };
-
-test(
-  "join an idle sibling, which may be awaiting any of them",
-  [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
-  (orm) =>
-    orm.transaction(async (tx) => {
-      // Each awaits the next, and the last one awaits a sibling that starts only after they have joined.
-      const chain: Promise<void>[] = [1, 2, 3, 4, 5, 6, 7, 8].map((id) =>
-        tx.transaction(async (inner) => {
-          await add(inner, id);
-          await (chain[id] ?? addNested(inner, 9));
-        })
-      );
-      await Promise.all([...chain, tx.transaction((inner) => chain[0]!.then(() => addNested(inner, 10)))]);
-    }, SHORT),
-);
 
 test(
   "keep their own savepoints while a sibling is idle for most of the timeout",
@@ -160,242 +177,6 @@ test(
       const slow = tx.transaction((inner) => sleep(1_600).then(() => add(inner, 1)));
       assert.deepEqual(await statuses([slow, addNested(tx, 2, 2)]), ["fulfilled", "rejected"]);
     }, SHORT),
-);
-
-test(
-  "do not join a sibling that only their parent's write has joined",
-  [1],
-  (orm, sleep) =>
-    orm.transaction(async (tx) => {
-      const slow = tx.transaction(() => sleep(3_000));
-      await sleep(100).then(() => add(tx, 1));
-      assert.deepEqual(await statuses([slow, addNested(tx, 2, 2)]), ["fulfilled", "rejected"]);
-    }),
-);
-
-test(
-  "join an idle sibling even while their parent keeps reading",
-  [1],
-  (orm, sleep) =>
-    orm.transaction(async (tx) => {
-      const first = tx.transaction(() => second);
-      const second: Promise<void> = addNested(tx, 1);
-      while (await tx.$count(t) === 0) await sleep(50);
-      await first;
-    }, SHORT),
-);
-
-test("fail the transaction if one that shares a savepoint rolls back", [], async (orm) => {
-  for (const [own, joined] of [[[1, 1], [2]], [[1], [2, 2]]]) {
-    const shared = orm.transaction(async (tx) => {
-      const first = tx.transaction((inner) => second.then(() => add(inner, ...own!)));
-      const second: Promise<void> = addNested(tx, ...joined!).catch(() => {});
-      await statuses([first, second]);
-    }, SHORT);
-    await assert.rejects(shared, /would also undo/);
-  }
-});
-
-/** Runs `during` while a nested transaction has run `before`, and then rolls that back. */
-async function whileUndecided(
-  tx: WalraftTransaction,
-  before: (inner: WalraftTransaction) => Promise<unknown>,
-  during: () => Promise<unknown>,
-): Promise<void> {
-  const [written, read] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const nested = tx.transaction(async (inner) => {
-    await before(inner);
-    written.resolve();
-    await read.promise;
-    throw MINE;
-  });
-  await written.promise.then(during).finally(read.resolve);
-  await assert.rejects(nested, MINE);
-}
-
-test("fail the transaction if their parent has read a change that they undo", [], async (orm) => {
-  const readAs = (text: string) => (tx: WalraftTransaction) => tx.all(sql.raw(text)).catch(() => {});
-  const reads = [
-    "SELECT id FROM t",
-    "SELECT count(*) FROM t",
-    "SELECT CAST(count(*) AS BLOB) FROM t",
-    "SELECT 1 WHERE NOT EXISTS (SELECT * FROM t)",
-    "SELECT json(iif(count(*), 'invalid', '1')) FROM t",
-  ].map(readAs);
-  for (const read of reads) {
-    const writes = [
-      (inner: WalraftTransaction) => add(inner, 1),
-      (inner: WalraftTransaction) => addNested(inner, 1),
-    ];
-    for (const write of writes) {
-      const outer = orm.transaction((tx) => whileUndecided(tx, write, () => read(tx)).then(() => add(tx, 2)));
-      await assert.rejects(outer, (error: Error) => /its parent had read/.test(String(error.cause)));
-    }
-  }
-  const deep = orm.transaction((tx) => {
-    const asked = Promise.withResolvers<void>();
-    const count = asked.promise.then(() => tx.$count(t));
-    return tx.transaction((inner) =>
-      whileUndecided(inner, (deep) => add(deep, 1), () => (asked.resolve(), count))
-    );
-  });
-  await assert.rejects(deep, /its parent had read its changes with "select count/);
-});
-
-test(
-  "roll back alone if their parent's reads do not depend on them",
-  [5],
-  (orm) =>
-    orm.transaction(async (tx) => {
-      await whileUndecided(tx, (inner) => inner.$count(t), () => tx.all(sql`SELECT random()`));
-      await whileUndecided(tx, (inner) => add(inner, 1).then(() => inner.$count(t)), async () => {
-        const [[blob]] = await tx.values<[Uint8Array]>(
-          sql`SELECT x'0102', 1 << 60 FROM (SELECT count(*) FROM t WHERE id = 2)`,
-        ) as [[Uint8Array]];
-        blob.fill(0);
-        await assert.rejects(tx.all(sql`SELECT * FROM missing`));
-      });
-      await add(tx, 5);
-    }),
-);
-
-type Write = (inner: WalraftTransaction) => Promise<unknown>;
-
-const RELATED_TABLES = [
-  "CREATE TABLE other (x)",
-  "INSERT INTO other VALUES (1)",
-  "CREATE VIEW other_view AS SELECT x FROM other",
-  "CREATE VIEW t_view AS SELECT id FROM t",
-  "CREATE TEMP VIEW outer_view AS SELECT * FROM t_view",
-  'CREATE TABLE "Audit Log" (id INTEGER PRIMARY KEY AUTOINCREMENT)',
-  "CREATE TABLE child (id REFERENCES [audit log] ON DELETE CASCADE)",
-  "CREATE VIRTUAL TABLE words USING fts5(body)",
-  "CREATE VIRTUAL TABLE outside USING fts5(id, content=t_view, content_rowid=id)",
-  `CREATE TRIGGER noted AFTER INSERT ON T BEGIN
-     DELETE FROM "audit log"; INSERT INTO words VALUES ('a');
-   END`,
-];
-
-/** Returns whether the transaction can continue after it has read random values during a write that is undone. */
-async function survivesRandomRead(
-  orm: WalraftDatabase,
-  from: string,
-  write: Write = (inner) => add(inner, 1),
-) {
-  const error = await orm.transaction(async (tx) => {
-    for (const statement of RELATED_TABLES) await tx.run(sql.raw(statement));
-    await whileUndecided(tx, write, () => tx.all(sql.raw(`SELECT random(), count(*) ${from}`)));
-    await add(tx, 2);
-    throw MINE;
-  }).catch((error) => error);
-  if (error !== MINE) assert.match(String(error.cause), /its parent had read/);
-  return error === MINE;
-}
-
-test(
-  "roll back alone after their parent's random read of tables that they cannot change",
-  [],
-  async (orm) => {
-    for (
-      const from of ["", "FROM other", "FROM main.OTHER_VIEW", "FROM (WITH c AS (SELECT 1) SELECT * FROM c)"]
-    ) {
-      assert.ok(await survivesRandomRead(orm, from), from);
-    }
-    assert.ok(await survivesRandomRead(orm, "", (inner) => inner.run(sql`DROP TABLE other`)));
-    const repeated: Write = (inner) =>
-      Promise.all(Array.from({ length: TEXTS_MAX + 1 }, (_, id) => add(inner, id)));
-    assert.ok(await survivesRandomRead(orm, "FROM other", repeated));
-  },
-);
-
-test(
-  "fail the transaction after their parent's random read of tables that they can change",
-  [],
-  async (orm) => {
-    const reached = ["t", "'t'", "outer_view", "`audit LOG`", "child", "words", "words_content", "outside"];
-    const internal = ["sqlite_sequence", "sqlite_schema", "pragma_page_count"];
-    for (const table of [...reached, ...internal, "other WHERE x IN t"]) {
-      assert.ok(!await survivesRandomRead(orm, `FROM ${table}`), table);
-    }
-    const many = (count: number): Write => async (inner) => {
-      for (let id = 0; id < count; id++) await inner.run(sql.raw(`DELETE FROM t WHERE id = ${id}`));
-    };
-    const writes: Write[] = [
-      (inner) => inner.run(sql`CREATE TABLE fresh (x)`),
-      (inner) => add(inner, 1).then(() => inner.transaction((deep) => deep.run(sql`DELETE FROM other`))),
-      many(TEXTS_MAX + 1),
-    ];
-    for (const write of writes) assert.ok(!await survivesRandomRead(orm, "FROM other", write), String(write));
-  },
-);
-
-test("roll back alone after thousands of their parent's reads", [2], async (orm) => {
-  await orm.transaction(async (tx) => {
-    const read = () => Promise.all(Array.from({ length: 2_000 }, (_, n) => tx.all(sql`SELECT ${n}`)));
-    await whileUndecided(tx, (inner) => add(inner, 1), read);
-    await add(tx, 2);
-  });
-});
-
-const SCHEMA = ["t", "other"].map((
-  name,
-) => ({ type: "table", name, target: name, sql: "", isVirtual: 0 } as const));
-
-/** Rolls back `write` after these reads, whose results always differ. */
-async function checkReads(write: string, texts: readonly string[]): Promise<void> {
-  const reads = new OuterReads(() => Promise.resolve(SCHEMA));
-  reads.noteWrite(write);
-  let count = 0;
-  const run = () => Promise.resolve({ columns: ["n"], rows: [{ n: count++ }] } as never);
-  for (const sql of texts) await OuterReads.run({ sql, params: [], run }, run, [reads]);
-  assert.ok(reads.bytes <= READ_BYTES_MAX);
-  await reads.requireUnchanged(MINE);
-}
-
-Deno.test("nested transactions count every table as changed once their writes are too long to remember", async () => {
-  const check = (comment: string) =>
-    checkReads(`DELETE FROM t -- ${comment}`, ["SELECT random() FROM other"]);
-  await check("short");
-  await assert.rejects(check("x".repeat(READ_BYTES_MAX)), /its parent had read/);
-});
-
-Deno.test("nested transactions remember a limited number of small reads of the tables that they change", async () => {
-  const reads = (table: string) =>
-    Array.from({ length: 70_000 }, (_, n) => `SELECT ${n % 2_000} FROM ${table}`);
-  await assert.rejects(checkReads("DELETE FROM t", reads("t")), /too much/);
-  await checkReads("DELETE FROM t", reads("other"));
-});
-
-Deno.test("nested transactions count a read's text and parameters toward the limit", async () => {
-  const reads = new OuterReads(() => Promise.resolve(SCHEMA));
-  reads.noteWrite("DELETE FROM t");
-  const run = () => Promise.resolve({ columns: [], rows: [] } as never);
-  await OuterReads.run({ sql: "SELECT ? FROM t", params: ["x".repeat(READ_BYTES_MAX)], run }, run, [reads]);
-  await assert.rejects(reads.requireUnchanged(MINE), /too much/);
-});
-
-const readMost = (tx: WalraftTransaction, table: string) =>
-  tx.all(sql.raw(`SELECT zeroblob(${READ_BYTES_MAX / 2 + 1}) FROM (SELECT count(*) FROM ${table})`));
-
-test(
-  "fail the transaction at their rollback if their parent has read too much of their tables to check",
-  [1, 2],
-  async (orm) => {
-    await orm.run(sql`CREATE TABLE other (x)`);
-    const rollBackAfter = (...tables: string[]) =>
-      orm.transaction(async (tx) => {
-        const read = () => Promise.all(tables.map((table) => readMost(tx, table)));
-        await whileUndecided(tx, (inner) => add(inner, 1), read);
-        await add(tx, 2);
-      });
-    await assert.rejects(rollBackAfter("t", "t"), (error: Error) => /too much/.test(String(error.cause)));
-    await rollBackAfter("other", "t", "other");
-    await orm.transaction(async (tx) => {
-      const written = Promise.withResolvers<void>();
-      const reads = written.promise.then(() => readMost(tx, "t")).then(() => readMost(tx, "t"));
-      await tx.transaction((inner) => add(inner, 1).then(written.resolve).then(() => reads));
-    });
-  },
 );
 
 test("fail the transaction if they cannot be rolled back", [], async (orm) => {

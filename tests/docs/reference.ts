@@ -256,6 +256,9 @@ function proceduresPage(): string {
     "Every database has these [procedures](../procedures.md), so any language can use jobs and the cache, with `CALL` or over HTTP. " +
     "Unknown input fields are rejected. Retrying `jobs.done`, `jobs.fail` or `jobs.retry` is harmless.",
     table(["Procedure", "Input fields", "Description"], rows),
+    "`run_at` is an ISO 8601 string with a time zone, or a number of milliseconds since 1970. The number must be 0, which " +
+    "makes the job due immediately, or between 10^11 and 10^13 (the years 1973 to 2286). A string from January 12, 1970 to " +
+    "March 3, 1973 is rejected too, because `new Date(seconds)` produces it.",
   ]);
 }
 

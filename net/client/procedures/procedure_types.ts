@@ -60,7 +60,7 @@ export interface JobOptions {
   readonly priority?: number;
   /** The earliest start, as a delay in milliseconds. */
   readonly delayMs?: number;
-  /** The earliest start, as a time. */
+  /** The earliest start, as a `Date`. */
   readonly runAt?: Date;
   /** The number of retries after a failure, with delays of 1, 4, 16, … seconds, up to one hour. Default: 10. */
   readonly retries?: number;

@@ -116,6 +116,12 @@ export const CORRECTED: readonly Correction[] = [
     program: "a migration drops a column before it replaces a view",
     correct: { "exit code": 1, rows: [["name"], ["fax"]] },
   },
+  {
+    changelog: "`local()` runs a node's own engine",
+    reference: "A node's result in the same program",
+    program: "values keep their types",
+    correct: { 'local: "a\\x00é"': { value: "a\0é", type: "text" } },
+  },
 ];
 
 /** Looks up the corrected results. */

@@ -26,7 +26,7 @@ const refill = (
 ) => [`CREATE TABLE ${table} ${COLUMNS}`, `INSERT INTO ${table} VALUES (1, 'x'), (2, 'y')`];
 
 const ACCEPTED = {
-  "two tables at once": [
+  "two tables together": [
     ...copy("a", "m"),
     ...copy("b", "n"),
     "DROP TABLE a",

@@ -6,7 +6,7 @@ import type { FileChange, LocalFile } from "./local_file.ts";
 import { openMemoryNode } from "./memory_node.ts";
 import { testThreadScripts } from "./test_thread_scripts.ts";
 
-Deno.test("a save passes on only the changed pages, and fails for good after one failure", async () => {
+Deno.test("a save writes only the changed pages, and keeps failing after one failure", async () => {
   const node = await openMemoryNode(new SystemClock(), testThreadScripts({}, () => ""));
   const counts: number[] = [];
   let failure: Error | undefined;

@@ -21,7 +21,7 @@ export async function* checkedScript(
 }
 
 /**
- * Holds texts back until they end, reach the size limit or time out. An error before then yields nothing.
+ * Buffers texts until they end, reach the size limit or time out. An error before then yields nothing.
  * @param startTimeout is called when the first text arrives
  */
 export async function* readAhead(
@@ -41,7 +41,7 @@ export async function* readAhead(
       held.push(result.value);
       characters += result.value.length;
     }
-    // The error is thrown below, after the held texts.
+    // The error is thrown below, after the buffered texts.
     next.catch(() => {});
     yield* held.splice(0);
     for (let result = await next; !result.done; result = await texts.next()) yield result.value;

@@ -69,7 +69,7 @@ Deno.test("a query on a missing database names the table", async () => {
   deepStrictEqual([status, `${body.code}: ${body.message}`], [404, expected]);
 });
 
-Deno.test("an error has the libSQL server's code, and walraft's own error beside it", async () => {
+Deno.test("an error has the libSQL server's code, and also walraft's own error", async () => {
   await using app = await start();
   await app.run(["CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)"]);
   for (

@@ -41,7 +41,10 @@ export function nextCronTime(expression: string, zone: ZoneRules, afterMs: numbe
 function localSchedule(expression: string): LocalSchedule {
   if (!EXPRESSION.test(expression)) throw new Error("it is not a cron expression");
   try {
-    const cron = new Cron(expression, { ...OPTIONS, utcOffset: 0 });
+    // As in Vixie cron, both day fields must match if one starts with `*`, even with a step.
+    const [, , day = "", , weekday = ""] = expression.trim().split(/ +/);
+    const domAndDow = day.startsWith("*") || weekday.startsWith("*");
+    const cron = new Cron(expression, { ...OPTIONS, domAndDow, utcOffset: 0 });
     return {
       isFixedTime: new CronPattern(expression, undefined, OPTIONS).isFixedTime,
       // deno-lint-ignore walraft/pure-core -- it does not read the clock

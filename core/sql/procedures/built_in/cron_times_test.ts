@@ -21,6 +21,11 @@ Deno.test("nextCronTime() follows the time zone, and matches the day of the mont
   assert.deepEqual(runs("0 0 L * *", "UTC", "2028-02-01T00:00", 1), ["02-29T00:00"]);
 });
 
+Deno.test("nextCronTime() requires both day fields if one of them starts with *", () => {
+  assert.deepEqual(runs("0 9 1-7 * */7", "UTC", "2026-01-01T00:00", 2), ["01-04T09:00", "02-01T09:00"]);
+  assert.deepEqual(runs("0 9 */2 * MON", "UTC", "2026-01-01T00:00", 2), ["01-05T09:00", "01-19T09:00"]);
+});
+
 Deno.test("when clocks move forward, a fixed time runs after the gap, and a wildcard skips the gap", () => {
   // Berlin skips from 02:00 to 03:00 at 01:00 UTC.
   assert.deepEqual(runs("30 2 * * *", "Europe/Berlin", "2026-03-28T00:00", 3), [

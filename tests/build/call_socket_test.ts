@@ -1,5 +1,6 @@
 /** Runs the call socket in real Node.js against real nodes. */
-import { ok } from "node:assert/strict";
+import { ok, rejects } from "node:assert/strict";
+import { connect } from "../../net/client/mod.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { ProcessFleet, QUICK_ELECTION } from "../cluster/process_fleet.ts";
 import { TOKEN, untilMetric } from "../cluster/serving_node.ts";
@@ -80,6 +81,30 @@ Deno.test("the call socket on three nodes, of which one has a serving process", 
     await writers.use((await cluster.leader()).url, "socket");
   });
 });
+
+Deno.test(
+  "the ca option applies to HTTP and to sockets, and only to its own client",
+  { ignore },
+  async () => {
+    const project = await nodeProject();
+    using ca = await TestAuthority.create();
+    await using cluster = await ProcessCluster.empty();
+    const node = cluster.addNode();
+    const { certificate, key } = await ca.sign("node");
+    node.extra.push("--tls-cert", certificate, "--tls-key", key);
+    node.authority = ca.text;
+    node.start();
+    await cluster.ready();
+
+    await connect(node.url, { database: "main", ca: ca.text }).execute("CREATE TABLE t (a)");
+    await rejects(connect(node.url, { attemptsMax: 1 }).databases(), { code: "tls_error" });
+    for (const program of ["node", "node-newest"] as const) {
+      if (await isNodeMissing(program)) continue;
+      await using writers = new Writers(project, [node.url], { ca: ca.text }, program);
+      await writers.use(node.url, "socket");
+    }
+  },
+);
 
 Deno.test("calls on sockets follow a database to another cluster and back", { ignore }, async () => {
   const project = await nodeProject();

@@ -2,6 +2,7 @@ import { CallQueues } from "./queue/call_queue.ts";
 import { RequestSockets } from "./request_sockets.ts";
 import { type CallSockets, NodeSockets } from "./socket/node_sockets.ts";
 import { NodePool } from "./transport/node_pool.ts";
+import type { PrivateCa } from "./transport/private_ca.ts";
 import { onAbort } from "./signals.ts";
 
 /**
@@ -91,7 +92,7 @@ function cacheOption(): RequestInit {
 let sharedQueues: CallQueues | undefined;
 
 /** @param allowsPrerendering whether to leave caching to the framework */
-export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Runtime {
+export function webRuntime(customFetch?: Fetch, allowsPrerendering = false, ca?: PrivateCa): Runtime {
   const isGlobalFetch = customFetch === undefined || customFetch === globalThis.fetch;
   let cache: RequestInit | undefined = allowsPrerendering ? {} : undefined;
   const startTimer = (ms: number, callback: () => void): () => void => {
@@ -102,9 +103,11 @@ export function webRuntime(customFetch?: Fetch, allowsPrerendering = false): Run
   const nowMs = (): number => performance.now();
   const runtime: Runtime = {
     // Next.js may replace the global function after the client is created.
-    fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...init }),
-    pool: customFetch === undefined ? NodePool.open((url, init) => runtime.fetch(url, init)) : undefined,
-    callSockets: customFetch === undefined ? NodeSockets.open(nowMs) : undefined,
+    fetch: (url, init) => (customFetch ?? fetch)(url, { ...cache ??= cacheOption(), ...ca?.init, ...init }),
+    pool: customFetch === undefined
+      ? NodePool.open((url, init) => runtime.fetch(url, init), ca?.dispatcher)
+      : undefined,
+    callSockets: customFetch === undefined ? NodeSockets.open(nowMs, ca) : undefined,
     queues: isGlobalFetch ? sharedQueues ??= new CallQueues() : undefined,
     resendsStrings: "Deno" in globalThis && isGlobalFetch,
     isolatesRequests: "WebSocketPair" in globalThis,

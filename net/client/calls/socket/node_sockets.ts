@@ -1,8 +1,15 @@
 /** Provides call sockets in Node.js, unless something in the process expects to see HTTP requests. */
 import type { HttpReason } from "../call_trace.ts";
 import type { Runtime } from "../runtime.ts";
-import { globalDispatcher, hasStockFetch, knownUndici, PLAIN_VALUE } from "../transport/node_pool.ts";
+import {
+  dispatcherVersion,
+  globalDispatcher,
+  hasKnownUndici,
+  hasStockFetch,
+  PLAIN_VALUE,
+} from "../transport/node_pool.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
+import type { PrivateCa } from "../transport/private_ca.ts";
 import type { CallSocket } from "./call_socket.ts";
 import { type NodeModules, openSocket } from "./node_handshake.ts";
 import { hasPoolRules } from "./pool_rules.ts";
@@ -30,7 +37,7 @@ const OPENERS_MAX = 1_024;
 /** undici publishes these events of each request to diagnostics channels. */
 const REQUEST_EVENTS = ["create", "bodySent", "headers", "trailers", "error"];
 
-/** By node URL and cluster ID. All clients of a process share the sockets, because some programs make one per request. */
+/** By node URL, cluster ID and CA. All clients of a process share the sockets, because some programs make one per request. */
 const shared = new Map<string, SocketOpener<Dispatcher>>();
 
 let checkedTimeout: unknown;
@@ -42,6 +49,7 @@ export class NodeSockets implements CallSockets {
   readonly #node: NodeModules;
   readonly #runtime: Pick<Runtime, "nowMs" | "startTimer">;
   readonly #version: 1 | 2;
+  readonly #ca: PrivateCa | undefined;
   /** Tracing libraries subscribe to these channels. */
   readonly #channels: readonly { readonly hasSubscribers: boolean }[];
   /** The openers that this client has used, by node URL. */
@@ -52,17 +60,27 @@ export class NodeSockets implements CallSockets {
   #plainToken: string | undefined;
 
   /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
-  static open(nowMs: Runtime["nowMs"]): NodeSockets | undefined {
-    const undici = knownUndici();
-    if (undici === undefined) return undefined;
+  static open(nowMs: Runtime["nowMs"], ca?: PrivateCa): NodeSockets | undefined {
+    if (!hasKnownUndici()) return undefined;
     const runtime = { nowMs, startTimer: startStockTimer };
-    return new NodeSockets(Reflect.get(globalThis, "process") as NodeModules, runtime, undici < 8 ? 1 : 2);
+    return new NodeSockets(
+      Reflect.get(globalThis, "process") as NodeModules,
+      runtime,
+      dispatcherVersion(),
+      ca,
+    );
   }
 
-  constructor(node: NodeModules, runtime: Pick<Runtime, "nowMs" | "startTimer">, version: 1 | 2) {
+  constructor(
+    node: NodeModules,
+    runtime: Pick<Runtime, "nowMs" | "startTimer">,
+    version: 1 | 2,
+    ca?: PrivateCa,
+  ) {
     this.#node = node;
     this.#runtime = runtime;
     this.#version = version;
+    this.#ca = ca;
     const diagnostics = node.getBuiltinModule("node:diagnostics_channel");
     this.#channels = REQUEST_EVENTS.map((event) => diagnostics.channel(`undici:request:${event}`));
   }
@@ -77,7 +95,7 @@ export class NodeSockets implements CallSockets {
     if (!isForced && this.#channels.some((channel) => channel.hasSubscribers)) return "tracing";
     if (!hasStockTimeout()) return "timers";
     if (clusterId === undefined) return "connecting";
-    const dispatcher = globalDispatcher(this.#version);
+    const dispatcher = this.#ca?.dispatcher ?? globalDispatcher(this.#version);
     if (dispatcher === undefined) return "fetch";
     if (!isForced && hasPoolRules(dispatcher)) return "pool";
     if (!this.#isPlain(token)) return "call";
@@ -107,7 +125,7 @@ export class NodeSockets implements CallSockets {
   #openerOf(url: string, clusterId: string): SocketOpener<Dispatcher> {
     const used = this.#used.get(url);
     if (used?.clusterId === clusterId) return used.opener;
-    const key = `${url} ${clusterId}`;
+    const key = `${url} ${clusterId} ${this.#ca?.pem}`;
     const opener = shared.get(key) ?? new SocketOpener();
     const [oldest] = shared.set(key, opener).keys();
     if (shared.size > OPENERS_MAX) shared.delete(oldest!);

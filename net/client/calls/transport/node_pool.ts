@@ -31,17 +31,27 @@ let isStockFetch = false;
 export class NodePool {
   readonly #zlib: Zlib;
   readonly #fetch: (url: string, init: RequestInit) => Promise<Response>;
+  readonly #dispatcher: Dispatcher | undefined;
   /** By node URL. The value is undefined until `fetch` has shown how it would send a request there. */
   readonly #habits = new Map<string, FetchHabits | undefined>();
 
   /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
-  static open(fetch: (url: string, init: RequestInit) => Promise<Response>): NodePool | undefined {
-    if (knownUndici() === undefined) return undefined;
+  static open(
+    fetch: (url: string, init: RequestInit) => Promise<Response>,
+    dispatcher?: Dispatcher,
+  ): NodePool | undefined {
+    if (!hasKnownUndici()) return undefined;
     // An import would make bundlers look for this module in browsers too.
-    return new NodePool(nodeProcess()!.getBuiltinModule!("node:zlib"), fetch);
+    return new NodePool(nodeProcess()!.getBuiltinModule!("node:zlib"), fetch, dispatcher);
   }
 
-  constructor(zlib: Zlib, fetch: (url: string, init: RequestInit) => Promise<Response>) {
+  /** @param dispatcher replaces the global one */
+  constructor(
+    zlib: Zlib,
+    fetch: (url: string, init: RequestInit) => Promise<Response>,
+    dispatcher?: Dispatcher,
+  ) {
+    this.#dispatcher = dispatcher;
     this.#zlib = zlib;
     this.#fetch = fetch;
   }
@@ -53,7 +63,7 @@ export class NodePool {
     if (!isPlain || !hasStockFetch()) return undefined;
     const habits = this.#habits.get(url);
     if (habits === undefined) return void this.#observeFetch(url);
-    const dispatcher = globalDispatcher(habits.version);
+    const dispatcher = this.#dispatcher ?? globalDispatcher(habits.version);
     return dispatcher && poolTransport(dispatcher, habits, this.#zlib);
   }
 
@@ -87,11 +97,15 @@ function nodeProcess(): NodeProcess | undefined {
   return "Deno" in globalThis ? undefined : (globalThis as { readonly process?: NodeProcess }).process;
 }
 
-/** Returns the major version of the undici behind `fetch`, if this is a Node.js whose pool can be used. */
-export function knownUndici(): number | undefined {
+/** Whether this is a Node.js whose pool can be used. */
+export function hasKnownUndici(): boolean {
   const node = nodeProcess();
-  const version = node?.versions?.undici ?? "";
-  return KNOWN_VERSIONS.test(version) && node?.getBuiltinModule ? parseInt(version) : undefined;
+  return KNOWN_VERSIONS.test(node?.versions?.undici ?? "") && node?.getBuiltinModule !== undefined;
+}
+
+/** Returns the version of the dispatcher interface that Node.js's `fetch` uses. */
+export function dispatcherVersion(): FetchHabits["version"] {
+  return parseInt(nodeProcess()?.versions?.undici ?? "") >= 8 ? 2 : 1;
 }
 
 /** A mock or a framework can replace `fetch` at any time, and can disguise it with its own `toString`. */

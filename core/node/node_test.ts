@@ -152,11 +152,34 @@ Deno.test("a database can be dropped and recreated during reads, writes and chec
   }, { checkpointBytes: 1 });
 });
 
+Deno.test("a write to a table of a missing database names the database", async () => {
+  await withCluster(3, async (cluster) => {
+    const notFound = { code: "database_not_found", message: "There is no database absent: no such table: t" };
+    await rejects(cluster.finish(cluster.write(2, insert("a"), { database: "absent" })), notFound);
+
+    const options = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
+    const tx = await cluster.finish(
+      cluster.node(1).beginTransaction("absent", { access: "write", timeoutMs: 5_000 }),
+    );
+    const run = (sql: string) => cluster.finish(Promise.try(() => tx.run({ sql, parameters: [] }, options)));
+    await rejects(run(insert("a")), notFound);
+    await run("CREATE TABLE other (a)");
+    await rejects(run(insert("a")), { code: "sql_error" });
+    await cluster.finish(tx.commit(5_000));
+    await rejects(cluster.finish(cluster.write(2, insert("a"), { database: "absent" })), {
+      code: "sql_error",
+    });
+  });
+});
+
 Deno.test("a failed first write leaves no database, unless another request needs it", async () => {
   await withCluster(3, async (cluster) => {
     const write = (database: string, sql: string, id = 1) => cluster.write(id, sql, { database });
     const fails = (database: string, id = 1) =>
-      rejects(cluster.finish(write(database, "INSERT INTO missing VALUES (1)", id)), { code: "sql_error" });
+      rejects(
+        cluster.finish(write(database, "INSERT INTO missing VALUES (1)", id)),
+        /no such table: missing/,
+      );
     const names = async () => (await cluster.finish(cluster.node(2).listDatabases())).map(({ name }) => name);
 
     for (const id of [1, 2]) await fails("nobody", id);

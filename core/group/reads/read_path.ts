@@ -460,15 +460,21 @@ export function notFound(name: string): NodeError {
 }
 
 /**
- * Replaces a misleading "no such table" error with `database_not_found` if the database itself does not exist. The
+ * Replaces a misleading "no such table" error of a database that does not exist with `database_not_found`. The
  * message keeps SQLite's words, by which applications detect their first start.
  */
-export function explainingMissingData(error: unknown, { database }: View, name: string): unknown {
-  if (database !== NOTHING || !(error instanceof NodeError)) return error;
+export function asMissingDatabase<Thrown>(error: Thrown, name: string): Thrown | NodeError {
+  if (!(error instanceof NodeError) || error.code !== "sql_error") return error;
   const reason = /no such table: .*/s.exec(error.message)?.[0];
-  return reason === undefined
-    ? error
-    : new NodeError("database_not_found", `There is no database ${name}: ${reason}`);
+  if (reason === undefined) return error;
+  const { statement_index } = error.details;
+  const details = statement_index === undefined ? {} : { statement_index };
+  return new NodeError("database_not_found", `There is no database ${name}: ${reason}`, details);
+}
+
+/** Applies `asMissingDatabase` if the view shows no database. */
+export function explainingMissingData(error: unknown, { database }: View, name: string): unknown {
+  return database === NOTHING ? asMissingDatabase(error, name) : error;
 }
 
 export function describeDatabase(database: Database): DatabaseDescription {

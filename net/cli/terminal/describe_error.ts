@@ -15,6 +15,9 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/\/(?:execute|batch) was aborted/, "the write may still be running, and walraft activity can cancel it"],
 ];
 
+/** Matches a message that already explains whether its write took effect. */
+const STATES_OUTCOME = /\b(may (have|still)|unknown|is unchanged)\b/;
+
 /**
  * Formats an error for the user, with its error code. Control characters are escaped, because the message may
  * contain user data.
@@ -28,7 +31,9 @@ export function describeError(error: unknown, timeoutSetting = "--timeout"): str
     : error.code === "fleet_unavailable"
     ? undefined
     : ADVICE.find(([reason]) => reason.test(error.message))?.[1];
-  return `${visibleLines(message)}${advice === undefined ? "" : `; ${advice}`} [${error.code}]`;
+  const isUnexplained = error.mayHaveCommitted && !STATES_OUTCOME.test(`${message} ${advice}`);
+  const outcome = isUnexplained ? "the change may have taken effect, so check before you retry" : undefined;
+  return `${[visibleLines(message), advice, outcome].filter(Boolean).join("; ")} [${error.code}]`;
 }
 
 /** The node's advice to send a header applies only to HTTP clients, so replace it with advice for the CLI. */

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { NodeError } from "../../../core/base/errors.ts";
+import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { RealLiteral } from "./json_body.ts";
 
 /** A schema from `schemas.ts`. `Output` is the type of a body after validation. */
@@ -49,6 +50,9 @@ function plainNumbers(body: unknown): unknown {
   return plain;
 }
 
+/** Longer than any valid name. */
+const NAME_SHOWN_MAX = 100;
+
 function toBadRequest(issue: Issue | undefined, input: unknown, at: Path): NodeError {
   if (issue === undefined) return new NodeError("bad_request", "Cannot use the body: it is not valid");
   const { path, inner } = descend(issue, []);
@@ -61,7 +65,10 @@ function toBadRequest(issue: Issue | undefined, input: unknown, at: Path): NodeE
   if (found === undefined && path.length > 0) {
     return new NodeError("bad_request", `Missing field "${field}": it ${expectation(inner)}`, { field });
   }
-  const message = `Field "${field}" ${expectation(inner)}, found ${describe(found)}`;
+  // A name is not private, and its length would not show the mistake.
+  const isName = inner.code === "invalid_format" && inner.pattern === String(DATABASE_NAME_PATTERN);
+  const shown = isName ? JSON.stringify(String(found).slice(0, NAME_SHOWN_MAX)) : describe(found);
+  const message = `Field "${field}" ${expectation(inner)}, found ${shown}`;
   return new NodeError("bad_request", message, { field });
 }
 

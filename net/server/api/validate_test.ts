@@ -201,7 +201,7 @@ for (const [name, { schema, valid, required, wrong }] of Object.entries(CASES)) 
       for (const value of values) {
         const error = rejection(schema, { ...valid, [field]: value });
         assert.equal(error.details.field, field, `${field}: ${JSON.stringify(value)}`);
-        assert.match(error.message, /^Field ".*" (must|is) .*, found (null|number|boolean|a|an) ?/);
+        assert.match(error.message, /^Field ".*" (must|is) .*, found (null|number|boolean|a|an|") ?/);
       }
     }
   });
@@ -320,6 +320,13 @@ Deno.test("a number field may be written as a REAL", () => {
 Deno.test("error messages do not quote body contents", () => {
   const error = rejection(REQUEST_SCHEMAS.ExecuteRequest, { sql: "x", rows: "my password" });
   assert.doesNotMatch(error.message, /password/);
+});
+
+Deno.test("an invalid database name is quoted", () => {
+  assert.match(
+    rejection(REQUEST_SCHEMAS.CreateDatabaseRequest, { name: "org 42" }).message,
+    /found "org 42"$/,
+  );
 });
 
 Deno.test("paths are printed as in JavaScript", () => {

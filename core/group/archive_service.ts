@@ -107,6 +107,11 @@ export class ArchiveService {
       await foreignFiles(archive.store, clusterId, this.#record.memory.history);
   }
 
+  /** Whether this node has an archive, and has never seen this cluster write to it. */
+  get isPending(): boolean {
+    return this.#record !== undefined && this.#record.memory.notedIndex === undefined;
+  }
+
   /** Returns the ID of the archive's owner, if that is neither this cluster nor one that it was recovered from. */
   async otherOwner(): Promise<string | undefined> {
     const { archive, clusterId } = this.#deps;

@@ -18,6 +18,8 @@ export interface Cluster {
   allowNewFormats(label: string): Promise<void>;
   /** Returns the client addresses (`HOST:PORT`) of the current members, from local state. */
   httpAddresses(): readonly string[];
+  /** Whether the cluster has an archive to which it has never written, as it does until a restore from it ends. */
+  mayAwaitRestore(): boolean;
   /** Returns this node's weight and failure domain, from local state. */
   traits(): Required<MemberPreferences>;
   /** Returns a promise only if the call must first pass an access check. */

@@ -252,12 +252,25 @@ export class Access {
   #admit(token: string, digest: Uint8Array, id: string): Principal | Promise<Principal> {
     const judge = (kept: KeptToken | undefined): Principal | Promise<Principal> => {
       if (kept === undefined && this.#node.hasFleetStore()) return this.#rejectUnknown();
+      if (kept === undefined && this.#node.mayAwaitRestore()) return this.#rejectBeforeRestore(id);
       if (kept === undefined || !isSame(digest, kept.digest)) throw wrongToken();
       this.#digests.set(token, digest);
       return principalOf(kept);
     };
     const kept = this.tokens.find(id);
     return kept instanceof Promise ? kept.then(judge) : judge(kept);
+  }
+
+  /** A restore brings the tokens back last. Until then, clients and workers must keep retrying. */
+  async #rejectBeforeRestore(id: string): Promise<never> {
+    const tokens = await this.tokens.list();
+    // The restore may have brought this token back since it was looked up.
+    if (tokens.length > 0 && !tokens.some((token) => token.id === id)) throw wrongToken();
+    throw new NodeError(
+      "archive_failed",
+      "Cannot check the token: this cluster has no tokens, and has not yet taken over its archive; " +
+        "try again after its restore, which walraft status shows",
+    );
   }
 
   async #rejectUnknown(): Promise<never> {

@@ -57,6 +57,18 @@ function open(deps: Partial<AccessDeps> = {}) {
   return { node, clock, events, access, admit, [Symbol.dispose]: () => node.close() };
 }
 
+Deno.test("Access lets an issued token retry while the cluster awaits a restore", async () => {
+  using lost = open();
+  const { token } = await lost.access.tokens.create(REQUEST);
+  using fresh = open({ random: new SeededRandom(2) });
+  await rejects(fresh.admit(token), UNAUTHORIZED);
+  fresh.node.mayAwaitRestore = () => true;
+  await rejects(fresh.admit(token), { code: "archive_failed", retry: "safe" });
+  await rejects(fresh.admit("wrong"), UNAUTHORIZED);
+  await fresh.access.tokens.create(REQUEST);
+  await rejects(fresh.admit(token), UNAUTHORIZED);
+});
+
 Deno.test("Access admits every client as the admin only if it has no admin token", async () => {
   for (const token of [undefined, ""]) {
     using fixture = open({ token });

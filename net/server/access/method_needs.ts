@@ -55,6 +55,7 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   isReady: "nothing",
   runsHere: "nothing",
   mayHaveOlderLeader: "nothing",
+  mayAwaitRestore: "nothing",
   httpAddresses: "nothing",
   traits: "nothing",
   changeIndex: "nothing",

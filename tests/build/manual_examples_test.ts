@@ -1,5 +1,6 @@
 /** Runs the examples of the tutorial and the README as a new user would, with the installed package. */
 import { ok } from "node:assert/strict";
+import config from "../../deno.json" with { type: "json" };
 import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { NewUser } from "./new_user.ts";
@@ -47,7 +48,11 @@ Deno.test(
       ...await commandsOf("docs/testing.md"),
       `'${Deno.execPath()}' test -A --no-check local.test.mjs`,
     ];
-    const script = [...tutorial.slice(0, -1), ...readme, ...tutorial.slice(-1), "wait", ...testing].join("\n")
+    // An adapter finds its ORM only if the project has a copy of the package, not a link to it.
+    const kysely = config.imports.kysely.slice("npm:".length);
+    const adapter = `npm install --ignore-scripts ${kysely}\nnode -e 'import("walraft/kysely")'`;
+    const script = [...tutorial.slice(0, -1), adapter, ...readme, ...tutorial.slice(-1), "wait", ...testing]
+      .join("\n")
       .replaceAll(":4009", `:${port + 6}`).replaceAll(":7009", `:${port + 7}`)
       .replace(/\b400([123])\b/g, (_, node) => String(port + Number(node) - 1));
     const printed = await user.run("timeout", ["600", "bash", "-ec", script], project, env);

@@ -31,7 +31,9 @@ Deno.test(
 
     await test.step("concurrent first runs build a clone whose build script was skipped", async () => {
       await user.run("npm", ["install", "--ignore-scripts", copy], project);
-      const outputs = await Promise.all([1, 2].map(() => user.run(walraft, ["--version"], project)));
+      // Deno's download must not depend on the links in node_modules/.bin.
+      const env = { npm_config_bin_links: "false" };
+      const outputs = await Promise.all([1, 2].map(() => user.run(walraft, ["--version"], project, env)));
       assert.deepEqual(outputs, [version, version]);
       const later = await run(walraft, ["--version"], { cwd: project, env: user.env });
       assert.deepEqual(later, { code: 0, out: version, err: "" });

@@ -169,7 +169,7 @@ function installDeno(version, folder) {
   );
   const findPath = ["eval", "--no-config", "console.log(Deno.execPath())"];
   const { status, stdout, stderr, error } = installed.status === 0
-    ? spawnSync(process.execPath, [path.join(folder, "node_modules/.bin/deno"), ...findPath], options)
+    ? spawnSync(process.execPath, [denoScript(folder), ...findPath], options)
     : installed;
   const found = stdout?.trim() ?? "";
   if (status === 0 && fs.existsSync(found)) return found;
@@ -178,6 +178,13 @@ function installDeno(version, folder) {
   return fail(
     `Cannot download Deno ${version} from npm: the first run needs network access; retry when the registry is reachable (${reason})`,
   );
+}
+
+/** Returns the script of the installed package's command. With `bin-links=false`, npm creates no link to it. */
+function denoScript(/** @type {string} */ folder) {
+  const root = path.join(folder, "node_modules/deno");
+  const { bin } = JSON.parse(fs.readFileSync(path.join(root, "package.json"), "utf8"));
+  return path.join(root, bin.deno ?? bin);
 }
 
 /**

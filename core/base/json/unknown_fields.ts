@@ -26,23 +26,6 @@ export function closestName(
   return best?.name;
 }
 
-/**
- * Whether ignoring the unknown field `name` would probably give a wrong result. Other unknown fields cause only
- * a warning, because programs pass objects that also hold their own data.
- * @param given the names of all fields that were passed
- * @param unsupported fields that a caller could expect to take effect
- */
-export function isMistake(
-  name: string,
-  given: readonly string[],
-  known: readonly string[],
-  unsupported: readonly string[] = [],
-): boolean {
-  const omitted = known.filter((each) => !given.includes(each));
-  return closestName(name, omitted, (length) => length < 4 ? 0 : length < 8 ? 1 : 2) !== undefined ||
-    closestName(name, ["dryRun", ...unsupported], () => 0) !== undefined;
-}
-
 /** Returns the suggestion to append to an error message about an unknown name. */
 export function suggestName(name: string, known: readonly string[]): string {
   if (known.length === 0) return "this call has no fields";

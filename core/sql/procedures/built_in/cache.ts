@@ -22,7 +22,7 @@ export const CACHE: BuiltInModule = {
     summary: "Returns a value, or null if it is missing or expired",
     reads: true,
     run(tables, input) {
-      const fields = fieldsOf(tables, input, ["key"]);
+      const fields = fieldsOf(input, ["key"]);
       if (typeof fields.key === "string" && !isKey(fields.key)) return null;
       const key = parseKey(fields);
       const [entry] = tables.all(`SELECT value, expires_ms FROM ${TABLE} WHERE key = ?`, key);
@@ -36,7 +36,7 @@ export const CACHE: BuiltInModule = {
   set: {
     summary: "Stores a value",
     run(tables, input) {
-      const fields = fieldsOf(tables, input, ["key", "value", "ttl_ms"]);
+      const fields = fieldsOf(input, ["key", "value", "ttl_ms"]);
       const key = parseKey(fields);
       const value = JSON.stringify(fields.value ?? null);
       const size = key.length + value.length + ENTRY_SIZE;
@@ -64,7 +64,7 @@ export const CACHE: BuiltInModule = {
     summary: "Removes a key, the keys with a prefix such as `user:*`, or all keys (`*`)",
     drains: () => true,
     run(tables, input) {
-      const { keys } = fieldsOf(tables, input, ["keys"]);
+      const { keys } = fieldsOf(input, ["keys"]);
       if (typeof keys !== "string" || keys.slice(0, -1).includes("*")) {
         throw wrong(
           "keys",
@@ -95,7 +95,7 @@ export const CACHE: BuiltInModule = {
   touch: {
     summary: "Marks keys as recently used, which `cache.get` does not do",
     run(tables, input) {
-      const { keys } = fieldsOf(tables, input, ["keys"]);
+      const { keys } = fieldsOf(input, ["keys"]);
       if (!Array.isArray(keys) || keys.length > LIMITS.jobsPerCallMax) {
         throw wrong("keys", `must be a list of up to ${LIMITS.jobsPerCallMax} keys`);
       }
@@ -108,7 +108,7 @@ export const CACHE: BuiltInModule = {
   limit: {
     summary: "Sets the size of the database's cache",
     run(tables, input) {
-      const bytes = numberOf(fieldsOf(tables, input, ["bytes"]), "bytes", undefined, 1);
+      const bytes = numberOf(fieldsOf(input, ["bytes"]), "bytes", undefined, 1);
       tables.open(CACHE_TABLE);
       grow(tables, 0);
       removeExpired(tables);

@@ -71,15 +71,15 @@ export function setCronTimers(
   if (had.length > 0 && wanted.size === 0) tables.close(CRON_TABLE);
   for (const [procedure, schedule] of wanted) {
     const { cron, time_zone: zone } = schedule;
-    // An error would keep a module that is in use from being deployed to new databases.
-    if (MISLEADING_ZONE.test(zone)) {
-      tables.warn(
-        `timer ${procedure} runs in the zone ${zone}, which does not have its usual meaning; ` +
-          "use a name such as Europe/Oslo",
-      );
-    }
     if (had.some((old) => old.procedure === procedure && old.cron === cron && old.time_zone === zone)) {
       continue;
+    }
+    if (MISLEADING_ZONE.test(zone)) {
+      throw new NodeError(
+        "bad_request",
+        `Cannot deploy ${module}: the zone ${zone} of its timer ${procedure} does not have its usual meaning; ` +
+          "use a name such as Europe/Oslo",
+      );
     }
     const { nowMs } = tables;
     const dueMs = nextTime(schedule, nowMs, `Cannot deploy ${module}: its timer ${procedure}`);

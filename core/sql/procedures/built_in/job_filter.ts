@@ -7,17 +7,6 @@ import { JOB_TABLE, prioritiesOf, scopeOf } from "./job_table.ts";
 const { name: TABLE } = JOB_TABLE;
 
 const LISTED_DEFAULT = 100;
-/** Fields that look like filters, but that `jobs.list` does not have. */
-export const MISSING_FILTERS: readonly string[] = ["status", "limit", "offset", "priority", "unique"];
-
-/**
- * Returns the fields that `jobs.retry` and `jobs.remove` must reject if they are unknown. Without an `id`, that is
- * every field, because an ignored filter would change too many jobs.
- */
-export function possibleFilters(input: unknown): readonly string[] {
-  const fields = Object(input) as Fields;
-  return (fields.id ?? null) === null ? Object.keys(fields) : ["status"];
-}
 
 /**
  * Applies `change` to a single job or to the jobs that match a pattern. The number of jobs per call is

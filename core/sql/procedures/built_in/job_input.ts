@@ -1,6 +1,6 @@
 import { NodeError } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/json/unknown_fields.ts";
+import { FIELD_LENGTH_MAX, suggestName } from "../../../base/json/unknown_fields.ts";
 import type { SystemTables } from "./built_in.ts";
 import { isJobName, PRIORITY_MAX } from "./job_table.ts";
 
@@ -40,9 +40,6 @@ const PLAUSIBLE_MS_MAX = 1e13;
 const PLAUSIBLE_SECONDS_MIN = 1e9;
 const ZONED_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)$/;
 
-/** The number of unknown fields to examine in one object. Comparing names is slow and cannot be interrupted. */
-const UNKNOWN_FIELDS_MAX = 20;
-
 const NEW_JOB = ["name", "data", "priority", "delay_ms", "run_at", "retries", "unique"];
 export const HELD_JOB: readonly string[] = ["id", "lease"];
 /**
@@ -64,17 +61,14 @@ const RETURNED = [
 ];
 
 /**
- * Returns the input's fields, and warns about unknown ones.
+ * Returns the input's fields.
  * @param known the fields that the call accepts
- * @param unsupported see `isMistake`
  * @param path the position of a nested object in the input, such as `jobs[2].`
- * @throws NodeError if the input is not an object or has a misspelled or unsupported field
+ * @throws NodeError if the input is not an object or has an unknown field
  */
 export function fieldsOf(
-  tables: SystemTables,
   input: unknown,
   known: readonly string[],
-  unsupported: readonly string[] = [],
   path = "",
 ): Fields {
   // PHP and Lua encode an empty object as an empty array.
@@ -84,18 +78,14 @@ export function fieldsOf(
     throw wrong(path.slice(0, -1) || "input", `must be ${expected}`);
   }
   const isReturnedJob = known.includes("id") && "id" in input && "name" in input;
-  const given = Object.keys(input);
-  const unknown = given.filter((name) => !known.includes(name) && !(isReturnedJob && RETURNED.includes(name)))
-    .slice(0, UNKNOWN_FIELDS_MAX);
-  const mistake = unknown.find((name) => isMistake(name, given, known, unsupported));
-  if (mistake !== undefined) {
+  const unknown = Object.keys(input).find((name) =>
+    !known.includes(name) && !(isReturnedJob && RETURNED.includes(name))
+  );
+  if (unknown !== undefined) {
     throw wrong(
-      path + mistake.slice(0, FIELD_LENGTH_MAX),
-      `is an unknown field; ${suggestName(mistake, known)}`,
+      path + unknown.slice(0, FIELD_LENGTH_MAX),
+      `is an unknown field; ${suggestName(unknown, known)}`,
     );
-  }
-  for (const name of unknown) {
-    tables.warn(`the unknown field ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))} is ignored`);
   }
   return input as Fields;
 }
@@ -107,7 +97,7 @@ export function hasJobList(input: unknown): boolean {
 
 /** @throws NodeError */
 export function newJobsOf(tables: SystemTables, input: unknown): NewJob[] {
-  return jobsOf(tables, input, NEW_JOB).map((fields) => toNewJob(tables, fields));
+  return jobsOf(input, NEW_JOB).map((fields) => toNewJob(tables, fields));
 }
 
 /**
@@ -117,16 +107,15 @@ export function newJobsOf(tables: SystemTables, input: unknown): NewJob[] {
  * @throws NodeError
  */
 export function jobsOf(
-  tables: SystemTables,
   input: unknown,
   known: readonly string[],
   shared: readonly string[] = [],
 ): Fields[] {
-  if (!hasJobList(input)) return [fieldsOf(tables, input, [...known, ...shared, "jobs"])];
-  const { jobs } = fieldsOf(tables, input, ["jobs", ...shared], known);
+  if (!hasJobList(input)) return [fieldsOf(input, [...known, ...shared, "jobs"])];
+  const { jobs } = fieldsOf(input, ["jobs", ...shared]);
   if (!Array.isArray(jobs)) throw wrong("jobs", "must be a list");
   if (jobs.length <= LIMITS.jobsPerCallMax) {
-    return jobs.map((job, i) => fieldsOf(tables, job, known, shared, `jobs[${i}].`));
+    return jobs.map((job, i) => fieldsOf(job, known, `jobs[${i}].`));
   }
   const limit = { name: "jobs_per_call", value: LIMITS.jobsPerCallMax };
   const message =

@@ -18,7 +18,7 @@ import {
   toHeldJob,
   wrong,
 } from "./job_input.ts";
-import { changeEach, listed, matchesById, MISSING_FILTERS, possibleFilters } from "./job_filter.ts";
+import { changeEach, listed, matchesById } from "./job_filter.ts";
 import { FILTER } from "./job_filter_fields.ts";
 import { COUNT_JOBS, COUNT_RUNNING, JOB_TABLE, type JobScope, prioritiesOf, scopeOf } from "./job_table.ts";
 
@@ -79,7 +79,7 @@ export const JOBS: BuiltInModule = {
     summary: "Reports how many jobs are due, without taking them",
     reads: true,
     run(tables, input) {
-      const fields = fieldsOf(tables, input, TAKE);
+      const fields = fieldsOf(input, TAKE);
       const scopes = scopesOf(fields);
       const count = countOf(fields);
       let ready = 0;
@@ -99,7 +99,7 @@ export const JOBS: BuiltInModule = {
     isRetryable: true,
     drains: () => true,
     run(tables, input) {
-      const jobs = jobsOf(tables, input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
+      const jobs = jobsOf(input, HELD_JOB, ["lease_ms"]).map(toHeldJob);
       const dueMs = tables.nowMs + leaseMsOf(input as Fields);
       const lost = jobs.filter((job) => !changeHeld(tables, job, "due_ms = ?", dueMs));
       const held = JSON.stringify(jobs.filter((job) => !lost.includes(job)).map(({ id }) => id));
@@ -130,10 +130,10 @@ export const JOBS: BuiltInModule = {
     drains: () => true,
     run(tables, input) {
       const isHandedBack = (input as Fields | null)?.lease !== undefined;
-      const fields = fieldsOf(tables, input, [
+      const fields = fieldsOf(input, [
         ...(isHandedBack ? HELD_JOB : [...FILTER, "lease"]),
         "delay_ms",
-      ], possibleFilters(input));
+      ]);
       const dueMs = tables.nowMs + numberOf(fields, "delay_ms", 0, 0, DELAY_MS_MAX);
       if (isHandedBack) {
         const job = toHeldJob(fields);
@@ -165,10 +165,8 @@ export const JOBS: BuiltInModule = {
       const removed = changeEach(
         tables,
         fieldsOf(
-          tables,
           input,
           (input as Fields | null)?.id === undefined ? FILTER : [...FILTER, "lease"],
-          possibleFilters(input),
         ),
         (id) => tables.run(`DELETE FROM ${TABLE} WHERE id = ?`, id),
       );
@@ -185,7 +183,7 @@ export const JOBS: BuiltInModule = {
     summary: "Lists the jobs that match all given filters",
     reads: true,
     run(tables, input) {
-      const fields = fieldsOf(tables, input, [...FILTER, "count"], MISSING_FILTERS);
+      const fields = fieldsOf(input, [...FILTER, "count"]);
       if (fields.id === undefined) return listed(tables, fields);
       if (!matchesById(tables, fields)) return [];
       return tables.all(`SELECT * FROM ${TABLE} WHERE id = ?`, parseId(fields))
@@ -244,7 +242,7 @@ function addJob(tables: SystemTables, job: NewJob): number {
 }
 
 function takeJobs(tables: SystemTables, input: unknown): unknown {
-  const fields = fieldsOf(tables, input, TAKE);
+  const fields = fieldsOf(input, TAKE);
   const scopes = scopesOf(fields);
   const count = countOf(fields);
   const leaseMs = leaseMsOf(fields);
@@ -411,7 +409,7 @@ function nextMs(tables: SystemTables, scopes: readonly JobScope[]): number | nul
 }
 
 function finishJob(tables: SystemTables, input: unknown): null {
-  const job = toHeldJob(fieldsOf(tables, input, HELD_JOB));
+  const job = toHeldJob(fieldsOf(input, HELD_JOB));
   const [known] = tables.all(`SELECT lease, taken_ms, is_new FROM ${TABLE} WHERE id = ?`, job.id);
   if (known !== undefined && known.lease !== job.lease) throw lostLease(job);
   if (known === undefined || known.taken_ms === null) tables.forbidOtherWrites(lostLease(job));
@@ -428,7 +426,7 @@ function errorText({ error = null }: Fields): string | null {
 }
 
 function failJob(tables: SystemTables, input: unknown): unknown {
-  const fields = fieldsOf(tables, input, [...HELD_JOB, "error", "delay_ms", "final"]);
+  const fields = fieldsOf(input, [...HELD_JOB, "error", "delay_ms", "final"]);
   const job = toHeldJob(fields);
   const final = flagOf(fields, "final");
   const text = errorText(fields);
@@ -492,7 +490,7 @@ function leaseMsOf(fields: Fields): number {
 
 /** Counts jobs by name. A job whose lease has expired counts as waiting. */
 function countJobs(tables: SystemTables, input: unknown): readonly JobsOfName[] {
-  fieldsOf(tables, input, [], [...FILTER, "name"]);
+  fieldsOf(input, []);
   const running = new Map<string, number>();
   for (const priority of prioritiesOf(tables, scopeOf("*"))) {
     for (const row of tables.all(COUNT_RUNNING, priority, tables.nowMs, RUNNING_SCAN_MAX)) {

@@ -389,15 +389,7 @@ Deno.test("a unique job that reschedules itself runs at the new time, regardless
   }
 });
 
-Deno.test("built-in calls accept an unrelated field with a warning", async () => {
-  const { database } = await Queue.open();
-  const { rows } = database.execute("CALL jobs.add(?)", [
-    '{"jobs":[{"name":"a","label":1},{"name":"a","label":2}]}',
-  ]);
-  assert.equal(rows![0]![1], 'warning: the unknown field "label" is ignored');
-});
-
-Deno.test("built-in calls reject misspelled fields and suggest the right one", async () => {
+Deno.test("built-in calls reject unknown fields and suggest the right one", async () => {
   const queue = await Queue.open();
   const id = queue.add("a");
   await queue.database.writer.prepareCalls();
@@ -408,6 +400,7 @@ Deno.test("built-in calls reject misspelled fields and suggest the right one", a
     ["jobs.add", { jobs: [{ name: "a" }, { name: "a", runAt: 1 }] }, /"jobs\[1\].runAt" .* "run_at"/],
     ["jobs.add", { jobs: [{ name: "a" }], delay_ms: 1 }, /"delay_ms" is an unknown/],
     ["jobs.add", { name: "a", run_at: "2027-02-30T10:00:00Z" }, /"run_at" .* valid date/],
+    ["jobs.add", { name: "a", when: "2030-01-01T00:00:00Z" }, /"when" is an unknown field/],
     ["jobs.list", { name: "b" }, /did you mean "names"/],
     ["jobs.list", "b", /must be an object/],
     ["jobs.count", { names: "b" }, /has no fields/],

@@ -1,7 +1,7 @@
 import type { ProcedureCall } from "../../../sql_text/call_statement.ts";
 import type { Caller } from "../../../base/caller.ts";
 import { NodeError } from "../../../base/errors.ts";
-import { FIELD_LENGTH_MAX, isMistake, suggestName } from "../../../base/json/unknown_fields.ts";
+import { FIELD_LENGTH_MAX, suggestName } from "../../../base/json/unknown_fields.ts";
 import type { ModuleMigration } from "./migrations.ts";
 import { isCron, type ModuleTimers } from "./timers.ts";
 
@@ -38,14 +38,8 @@ export function parseFacts(module: string, text: string, warn: (message: string)
   }
   // Modules built by older versions report neither their options nor warnings.
   const given = isStringArray(optionNames) ? optionNames : [];
-  const mistakes = given.filter((name) => isMistake(name, given, OPTIONS));
-  for (const name of given) {
-    if (!OPTIONS.includes(name)) {
-      warn(`the unknown option ${JSON.stringify(name.slice(0, FIELD_LENGTH_MAX))} is ignored`);
-    }
-  }
   if (isStringArray(warnings)) warnings.forEach(warn);
-  const problem = problemOf(facts) ?? unknownNameIn(facts, mistakes);
+  const problem = problemOf(facts) ?? unknownNameIn(facts, given);
   if (problem === undefined) return facts as unknown as ModuleFacts;
   throw new NodeError("bad_request", `Cannot deploy ${module}: ${problem}`);
 }

@@ -14,7 +14,7 @@ import { KEY_TABLES } from "./writes.ts";
  */
 export const INSTANTIATE: BuiltInProcedure = {
   run(tables, input, host) {
-    fieldsOf(tables, input, []);
+    fieldsOf(input, []);
     tables.run(`DELETE FROM ${JOB_TABLE.name}`);
     tables.close(JOB_TABLE);
     CACHE.delete!.run(tables, { keys: "*" }, host);

@@ -53,7 +53,7 @@ export const TIMERS: BuiltInModule = {
    */
   fire: {
     run(tables, input) {
-      const { module, procedure, moment, error } = parseTimerRun(tables, input);
+      const { module, procedure, moment, error } = parseTimerRun(input);
       const [timer] = find(
         tables,
         "WHERE module = ? AND procedure = ? AND moment = ?",
@@ -87,7 +87,7 @@ export const TIMERS: BuiltInModule = {
     summary: "Lists the timers, each with its next due time and the error of its last run",
     reads: true,
     run(tables, input) {
-      fieldsOf(tables, input, [], ["module", "procedure"]);
+      fieldsOf(input, []);
       return [...find(tables, "ORDER BY module, procedure"), ...listCronTimers(tables)];
     },
   },
@@ -175,8 +175,8 @@ function validateTimers(
   }
 }
 
-function parseTimerRun(tables: SystemTables, input: unknown): TimerRun {
-  const { module, procedure, moment, error } = fieldsOf(tables, input, [
+function parseTimerRun(input: unknown): TimerRun {
+  const { module, procedure, moment, error } = fieldsOf(input, [
     "module",
     "procedure",
     "moment",

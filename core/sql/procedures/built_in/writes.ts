@@ -15,7 +15,7 @@ export const WRITES: BuiltInModule = {
   answer: {
     reads: true,
     run(tables, input) {
-      const { key } = fieldsOf(tables, input, ["key"]);
+      const { key } = fieldsOf(input, ["key"]);
       if (typeof key !== "string") {
         throw new NodeError("bad_request", 'Cannot look up a write without its key: {"key": "…"}');
       }

@@ -85,6 +85,12 @@ export async function replaceKeepingCopy<Result>(
     return kept.result;
   }
   const saved = isEmpty ? await saveCopy(database, timeoutMs, context) : kept;
+  if (isEmpty && "problem" in saved) {
+    throw new Error(
+      `Cannot replace ${database}: ${reason}, and no copy can be kept (${saved.problem}); ` +
+        "pass --keep-copy=false to replace it anyway",
+    );
+  }
   const result = await send({});
   if ("file" in saved) {
     warn(`in the file ${saved.file}`, `restore ${database} ${shellQuote(saved.file)} --replace`);

@@ -56,13 +56,15 @@ function forbidCopies(cluster: Scene["cluster"]): void {
 
 const DUMP = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n";
 
-Deno.test("a dump that ends in ROLLBACK replaces nothing", () =>
-  withScene(async ({ replace, tablesOf }) => {
+Deno.test("a dump that ends in ROLLBACK changes nothing", () =>
+  withScene(async ({ client, replace, tablesOf }) => {
     const rest = "CREATE TABLE t (a);\nROLLBACK; -- due to errors\n";
     for (const start of [DUMP, "BEGIN;", `CREATE TABLE first (a);\n${DUMP}`]) {
       await assert.rejects(replace("script", start + rest), /ends in ROLLBACK.*nothing was replaced/);
       assert.equal(await tablesOf("main"), "book");
     }
+    await client.database("main").execute("DROP TABLE book");
+    await assert.rejects(replace("script", DUMP + rest), /ends in ROLLBACK.*nothing was loaded/);
     assert.equal(await replace("script", `CREATE TABLE kept (a); BEGIN; ${rest}`), "");
     assert.equal(await tablesOf("main"), "kept");
   }));
@@ -116,11 +118,11 @@ Deno.test("the copy is in the temporary directory if the current one is not writ
     cleanup.defer(() => void (Deno.open = open));
     Deno.open = (path, options) =>
       options?.createNew ? Promise.reject(new Error("full")) : open(path, options);
-    assert.match(
-      await replace("load", "PRAGMA user_version = 1"),
-      /^Warning: .* no copy .* could be kept: .*full/,
+    await assert.rejects(
+      replace("load", "PRAGMA user_version = 1"),
+      /no copy can be kept .*full.*--keep-copy/,
     );
-    assert.equal(await tablesOf("main"), "");
+    assert.equal(await tablesOf("main"), "t");
   }));
 
 Deno.test("--keep-copy=false leaves no copy", () =>

@@ -29,7 +29,8 @@ import {
   SELECT_CONVERTED_MS,
 } from "../../../core/base/tables/timestamp_traces.ts";
 import { readSettingsRows, writeSettings } from "../../client/cluster/settings_rows.ts";
-import { type Client, isWalraftError, type QueryOptions } from "../../client/mod.ts";
+import { type Client, isWalraftError, type QueryOptions, type WalraftError } from "../../client/mod.ts";
+import { withMessage } from "../../client/walraft_error.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { settingsOwner } from "../fleet/settings_owner.ts";
 import { ownClusterOf } from "./fleet_backup.ts";
@@ -125,7 +126,17 @@ export async function saveRelease(
   } catch (error) {
     // Only an admin can read the settings. The backup is complete, and a restore warns if it needs the release.
     if (!isWalraftError(error)) throw error;
+    if (!isTemporary(error)) return;
+    throw withMessage(
+      error,
+      `Saved ${file}, but cannot read its MySQL settings: ${error.message}; back up again`,
+    );
   }
+}
+
+/** After such an error, the command must fail, because running it again would carry the release. */
+function isTemporary({ retry }: WalraftError): boolean {
+  return retry !== "never";
 }
 
 /** Reads what `saveRelease` wrote. A file in any other format counts as missing. */
@@ -179,6 +190,7 @@ export async function restoreRelease(
   } catch (error) {
     if (!isWalraftError(error)) throw error;
     if (traces?.timestamps && !traces.view) warn(`its release could not be set (${error.message})`);
+    if (isTemporary(error)) throw error;
   }
 }
 

@@ -1,4 +1,5 @@
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { WalraftError } from "../../client/mod.ts";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -79,6 +80,21 @@ Deno.test("a backup records the release, and a restore does not undo a conversio
       await restoreRelease("main", () => Promise.resolve(recorded && { release: recorded }), context);
       strictEqual((await client.compatibility())[0]?.release, expected);
     }
+  }));
+
+Deno.test("a backup fails if its release cannot be read for now", () =>
+  ClientCluster.with(1, TABLE, async ({ client }) => {
+    const error = new WalraftError({
+      code: "no_leader",
+      message: "none",
+      retry: "safe",
+      mayHaveCommitted: false,
+    });
+    client.cluster = () => Promise.reject(error);
+    await rejects(
+      saveRelease("main", "a.db", {}, { ...capturedContext(), client }),
+      /Saved a.db, but .*none/,
+    );
   }));
 
 Deno.test("a backup of a converted database keeps || as concatenation", () =>

@@ -145,10 +145,9 @@ async function loadThroughFile(
     if (!await isFailedDump(outcome, path, context)) return;
     const problem = "it ends in ROLLBACK, as the dump of a corrupt database does";
     const advice = "use sqlite3's .recover, or change that statement to COMMIT to load what the dump has";
-    if (hasTables) throw new Error(`Cannot load ${source.name}: ${problem}; nothing was replaced; ${advice}`);
-    if (outcome.finalRollback === "dump") {
-      context.output.stderr(`Warning: ${source.name}: ${problem}; ${advice}\n`);
-    }
+    if (!hasTables && outcome.finalRollback !== "dump") return;
+    const fate = `nothing was ${hasTables ? "replaced" : "loaded"}`;
+    throw new Error(`Cannot load ${source.name}: ${problem}; ${fate}; ${advice}`);
   });
   return `${statements} statements, ${summary}`;
 }

@@ -331,18 +331,15 @@ export class ShellSession implements AsyncDisposable {
     }
   }
 
-  /** Runs a script's VACUUM. A failure is only a warning, because the data is the same without it. */
+  /** Runs a script's VACUUM, which `ScriptTranslator` skips. */
   async #vacuum(statement: StatementText, signal: AbortSignal): Promise<void> {
-    try {
-      if (this.runner.dryRun) return;
-      if (!this.runner.hasUncommitted) return await this.#submit([statement], signal);
-      this.output.stderr(
-        "Warning: Skipped VACUUM: it cannot run in a transaction or while temporary objects exist\n",
+    if (this.runner.dryRun) return;
+    if (this.runner.hasUncommitted) {
+      throw new Error(
+        "Cannot run VACUUM in a transaction or while temporary objects exist; move it after the COMMIT, and drop them",
       );
-    } catch (error) {
-      if (signal.aborted) throw error;
-      this.output.stderr(`Warning: VACUUM failed: ${describeError(explained(error), TIMEOUT_SYNTAX)}\n`);
     }
+    await this.#submit([statement], signal);
   }
 
   /**

@@ -45,14 +45,16 @@ Deno.test("--guard and .guard reject writes without a WHERE clause, even in a tr
   assert.deepEqual([code, err, node.rows("main", "SELECT * FROM t")], [0, "", []]);
 });
 
-Deno.test("a script runs VACUUM, and warns where it cannot", async () => {
+Deno.test("a script runs VACUUM, and fails where it cannot", async () => {
   await using node = new SqliteNode();
   const hasFreePages = () =>
     node.rows("main", "SELECT 1 FROM pragma_freelist_count WHERE freelist_count > 0").length > 0;
   await shell(node, "CREATE TABLE t AS SELECT zeroblob(50000) AS a");
-  const skipped = await shell(node, "BEGIN; DELETE FROM t; VACUUM; COMMIT; VACUUM nowhere");
-  assert.match(skipped.err, /^Warning: Skipped VACUUM: .*transaction.*\nWarning: VACUUM failed: .*nowhere/);
-  assert.deepEqual([skipped.code, hasFreePages()], [0, true]);
+  const refused = await shell(node, "BEGIN; DELETE FROM t; VACUUM; COMMIT");
+  assert.match(refused.err, /Cannot run VACUUM in a transaction/);
+  assert.deepEqual([refused.code, hasFreePages()], [1, false]);
+  const failed = await shell(node, "DELETE FROM t; VACUUM nowhere");
+  assert.deepEqual([failed.code, hasFreePages()], [1, true]);
   assert.deepEqual(await shell(node, "", { command: ["VACUUM"] }), { code: 0, out: "", err: "" });
   assert.equal(hasFreePages(), false);
 });

@@ -15,8 +15,14 @@ import { TabularError } from "./tabular_types.ts";
 
 export type ExportSubject =
   | { readonly table: string }
-  /** A query's result is limited to 64 MiB. */
-  | { readonly sql: string; readonly params?: readonly SqlParameter[] };
+  /** A query's result is limited to 64 MiB. `from` names the table, if the query selects whole rows of one. */
+  | { readonly sql: string; readonly params?: readonly SqlParameter[]; readonly from?: string }
+  | QueryResult;
+
+interface QueryResult {
+  readonly columns: readonly string[];
+  readonly rows: readonly SqlRowArray[];
+}
 
 export interface ExportOptions extends WriterOptions {
   readonly signal?: AbortSignal;
@@ -68,7 +74,12 @@ export async function exportRows(
   } as const;
   const past = asOf === undefined ? {} : { asOf };
   const query: Run = (sql, params) => database.query(sql, params, { ...call, ...past });
-  if ("sql" in subject) return await writeQueryResult(query, subject, format, take, options);
+  if ("rows" in subject) return await writeQueryResult(subject, format, take, options);
+  if ("sql" in subject) {
+    const { sql, params = [], from } = subject;
+    const source = from === undefined ? {} : { table: from, definition: await describeTable(query, from) };
+    return await writeQueryResult(await query(sql, params), format, take, { ...source, ...options });
+  }
   if (asOf !== undefined) return await writeTable(query, subject.table, format, take, options);
   let attempts = 0;
   return await database.transaction((tx) => {
@@ -89,13 +100,11 @@ export async function exportRows(
 }
 
 async function writeQueryResult(
-  run: Run,
-  { sql, params = [] }: { readonly sql: string; readonly params?: readonly SqlParameter[] },
+  { columns, rows }: QueryResult,
   format: ExportFormat,
   take: (text: string) => Promise<void> | void,
   options: ExportOptions,
 ): Promise<ExportResult> {
-  const { columns, rows } = await run(sql, params);
   const writer = rowWriter(format, columns, options);
   await take(writer.begin() + writer.rows(rows) + writer.end());
   options.onRows?.(rows.length);
@@ -117,7 +126,7 @@ async function writeTable(
   const from = `FROM ${quoteName(table)}`;
   // A view has no key to paginate by, so its rows must fit in one response.
   if (keys.length === 0) {
-    return await writeQueryResult(run, { sql: `SELECT * ${from}` }, format, take, { table, ...options });
+    return await writeQueryResult(await run(`SELECT * ${from}`, []), format, take, { table, ...options });
   }
   const writing = { table, ...options, definition: await describeTable(run, table) };
   const writer = rowWriter(format, names, writing);

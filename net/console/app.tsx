@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useContext, useEffect, useMemo, useState } from "preact/hooks";
-import type { Client, Me } from "../client/mod.ts";
+import type { Client, Me, WalraftError } from "../client/mod.ts";
 import { AccessView } from "./access/access_view.tsx";
 import { ClusterView } from "./cluster/cluster_view.tsx";
 import { useWatched, useWatchedBy, WatchContext } from "./cluster/use_watched.ts";
@@ -19,13 +19,14 @@ import { useDatabases } from "./frame/use_databases.ts";
 import { MountNote } from "./mounts/mount_notes.tsx";
 import { MountContext, useMountOf } from "./mounts/use_mount.ts";
 import { MessageList } from "./parts/message_list.tsx";
-import { showError } from "./parts/messages.ts";
-import { go, type Place, usePlace, type ViewName, VIEWS } from "./place.ts";
+import { closeAllMessages, showError } from "./parts/messages.ts";
+import { go, type Place, redirect, toPlace, usePlace, type ViewName, VIEWS } from "./place.ts";
 import { clientFor, storedToken, storeToken, type ViewProps, watchFor } from "./session.ts";
 import { SqlView } from "./sql/sql_view.tsx";
 import { StatementsView } from "./statements/statements_view.tsx";
 import { ONE_DATABASE } from "./statements/use_statistics.ts";
 import { TimelineView } from "./timeline/timeline_view.tsx";
+import { forgetUserInput } from "./user_input.ts";
 import "./frame/frame.css";
 
 const COMPONENTS = {
@@ -63,19 +64,38 @@ export function App() {
   const client = useMemo(() => clientFor(token, watch), [token, watch]);
   useEffect(() => watch.start(), [watch]);
   const rejection = useWatchedBy(watch, (watched) => watched.rejection);
+  const firstFailure = useWatchedBy(watch, (watched) => watched.firstFailure);
+  const [hasSignedOut, setHasSignedOut] = useState(false);
   const enter = (next: string | undefined) => {
+    forgetUserInput();
+    closeAllMessages();
     storeToken(next);
     setToken(next);
   };
+  const leave = () => {
+    enter(undefined);
+    setHasSignedOut(true);
+    // The URL can contain names and filter values.
+    redirect({ view: toPlace(location.hash).view, database: undefined, rest: [] });
+  };
   if (rejection !== undefined) {
-    return <EnterForm key={token} rejection={token === undefined ? "" : rejection.message} onEnter={enter} />;
+    return <EnterForm key={token} problem={token === undefined ? "" : rejection.message} onEnter={enter} />;
+  }
+  if (firstFailure !== undefined && (token !== undefined || hasSignedOut)) {
+    return <EnterForm key={token} problem={describeFailure(firstFailure)} onEnter={enter} />;
   }
   return (
     <WatchContext.Provider value={watch}>
-      <ClusterConsole key={token} client={client} onLeave={() => enter(undefined)} />
+      <ClusterConsole key={token} client={client} onLeave={leave} />
       <MessageList />
     </WatchContext.Provider>
   );
+}
+
+function describeFailure({ code, message }: WalraftError): string {
+  return code === "network_error" || code === "timeout"
+    ? `The node at ${location.host} does not respond. Wait for it, or open the console on another node.`
+    : message;
 }
 
 /** Loads the token's permissions whenever the connection is established. */
@@ -119,15 +139,15 @@ function ClusterConsole({ client, onLeave }: ConsoleProps) {
 function Console({ client, onLeave }: ConsoleProps) {
   const isConnected = useConnected();
   const me = useMe(client, isConnected);
-  const [databases, reload] = useDatabases(client, isConnected);
+  const place = usePlace();
+  const { databases, defaultDatabase, reload } = useDatabases(client, isConnected, place.view);
   const [chosenPointInTime, setPointInTime] = useState<ViewProps["asOf"]>();
   const [isCreating, setIsCreating] = useState(false);
-  const place = usePlace();
   useTitle(place.database, me && titlesFor(me.role)[place.view]);
   if (me === undefined || databases === undefined) return <Connecting />;
   const views = viewsFor(me.role);
   const view = views.includes(place.view) ? place.view : "cluster";
-  const database = place.database ?? databases[0]?.name;
+  const database = place.database ?? defaultDatabase;
   // The Timeline view selects its own point in time, and statistics have no history.
   const hasPointInTime = view !== "timeline" && view !== "statements";
   const asOf = hasPointInTime ? chosenPointInTime : undefined;

@@ -1,12 +1,12 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 interface EnterFormProps {
-  /** Why the last token was rejected, or empty if none has been tried. */
-  readonly rejection: string;
+  /** Why signing in failed, or empty if no token has been tried. */
+  readonly problem: string;
   readonly onEnter: (token: string) => void;
 }
 
-export function EnterForm({ rejection, onEnter }: EnterFormProps) {
+export function EnterForm({ problem, onEnter }: EnterFormProps) {
   const [token, setToken] = useState("");
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => field.current?.focus(), []);
@@ -30,7 +30,7 @@ export function EnterForm({ rejection, onEnter }: EnterFormProps) {
           onInput={(event) => setToken(event.currentTarget.value)}
         />
       </label>
-      {rejection === "" ? null : <p role="alert">{rejection}</p>}
+      {problem === "" ? null : <p role="alert">{problem}</p>}
       <button type="submit" class="primary">Sign in</button>
       <p class="hint">
         Enter the cluster's token or one from{" "}

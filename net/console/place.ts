@@ -31,6 +31,11 @@ export function go(place: Place): void {
   location.hash = toHash(place);
 }
 
+/** Like `go`, but replaces the current entry in the browser's history. */
+export function redirect(place: Place): void {
+  location.replace(toHash(place));
+}
+
 export function usePlace(): Place {
   const [place, setPlace] = useState(() => toPlace(location.hash));
   useEffect(() => {

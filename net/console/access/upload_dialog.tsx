@@ -2,46 +2,49 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { useWatch } from "../cluster/use_watched.ts";
 import { PartWarning } from "../mounts/mount_notes.tsx";
 import { useMountOf } from "../mounts/use_mount.ts";
+import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
 import { clientFor, storedToken, type ViewProps } from "../session.ts";
-import { keepCopy } from "./upload_copy.ts";
+import { proposeName } from "../timeline/new_name.ts";
 import { uploadFetch } from "./upload_fetch.ts";
-import { nameOfFile } from "./upload_name.ts";
+import { nameOfFile, unusedName } from "./upload_name.ts";
 
 interface UploadDialogProps extends ViewProps {
   readonly onClose: () => void;
 }
 
 /** Creates a database from a SQLite file. To replace an existing database, the user must type its name. */
-export function UploadDialog({ client, database, onDatabasesChanged, onClose }: UploadDialogProps) {
+export function UploadDialog({ client, database, me, onDatabasesChanged, onClose }: UploadDialogProps) {
   const [file, setFile] = useState<File>();
-  const [name, setName] = useState("");
+  const [typed, setTyped] = useState<string>();
+  const [keepsCopy, setKeepsCopy] = useState(true);
   const [share, setShare] = useState<number>();
-  const exists = useExists(client, name);
+  const names = useDatabaseNames(client);
+  const name = typed ?? unusedName(nameOfFile(file?.name ?? ""), names);
+  const exists = names.has(name);
   const mount = useMountOf(client, exists ? name : undefined);
   const watch = useWatch();
   const end = useRef(new AbortController());
   useEffect(() => () => end.current.abort(), []);
   const upload = async () => {
     if (file === undefined) return;
-    const copy = exists ? await keepCopy(client, name, file) : undefined;
+    requireDatabaseName(name);
+    const keeping = exists && keepsCopy ? { keepAs: nameOfCopy(me, name) } : undefined;
     setShare(0);
     try {
       const uploader = clientFor(storedToken(), watch, uploadFetch(setShare));
       // Do not overwrite a database that was created after the dialog opened.
-      const condition = exists ? {} : { ifUnchangedSince: 0 };
+      const condition = exists ? keeping : { ifUnchangedSince: 0 };
       await uploader.database(name).restore(file, { signal: end.current.signal, ...condition });
     } finally {
       setShare(undefined);
     }
     report(`${exists ? "Replaced" : "Created"} database ${name} from ${file.name}`);
-    if (copy !== undefined) {
-      report(`${file.name} has no tables, so the previous contents were kept as ${copy}`);
-    }
+    if (keeping !== undefined) report(`The previous contents were kept as database ${keeping.keepAs}`);
     onDatabasesChanged();
     go({ view: "data", database: name, rest: [] });
   };
@@ -51,6 +54,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
       action={exists ? "Replace database" : "Upload"}
       isDangerous={exists}
       {...(exists ? { nameToType: name } : {})}
+      isAbortable={share !== undefined && share < 1}
       onConfirm={upload}
       onClose={onClose}
     >
@@ -60,11 +64,7 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
           type="file"
           required
           accept=".db,.sqlite,.sqlite3,.db3,application/vnd.sqlite3"
-          onChange={({ currentTarget: { files } }) => {
-            const chosen = files?.[0];
-            setFile(chosen);
-            if (chosen !== undefined && name === "") setName(nameOfFile(chosen.name));
-          }}
+          onChange={({ currentTarget: { files } }) => setFile(files?.[0])}
         />
       </label>
       <TextField
@@ -73,16 +73,40 @@ export function UploadDialog({ client, database, onDatabasesChanged, onClose }: 
         required
         spellcheck={false}
         {...(database === undefined ? {} : { placeholder: database })}
-        onChange={setName}
+        onChange={setTyped}
       />
       {mount.owner !== undefined
         ? <p class="warn">{mount.owner} has mounted {name}. Stop that mount first, or choose another name.</p>
         : exists
         ? <p class="warn">Database {name} already exists. All of its data will be replaced on all nodes.</p>
         : null}
+      {exists ? <KeepCopy isOn={keepsCopy} onChange={setKeepsCopy} /> : null}
       <PartWarning database={name} mount={mount} />
       {share === undefined || file === undefined ? null : <Progress share={share} bytes={file.size} />}
     </ConfirmDialog>
+  );
+}
+
+function nameOfCopy(me: ViewProps["me"], database: string): string {
+  const name = proposeName(me, database, "undone", new Date());
+  if (name !== undefined) return name;
+  throw new Error(
+    `This token cannot create a database for the copy of ${database}; ` +
+      "download a backup, and then clear “Keep the current contents”",
+  );
+}
+
+function KeepCopy(
+  { isOn, onChange }: { readonly isOn: boolean; readonly onChange: (isOn: boolean) => void },
+) {
+  return (
+    <p>
+      <label>
+        <input type="checkbox" checked={isOn} onChange={(event) => onChange(event.currentTarget.checked)} />
+        {" "}
+        Keep the current contents under another name
+      </label>
+    </p>
   );
 }
 
@@ -98,8 +122,8 @@ function Progress({ share, bytes }: { readonly share: number; readonly bytes: nu
   );
 }
 
-/** Whether the database existed when the dialog opened. */
-function useExists(client: ViewProps["client"], name: string): boolean {
+/** Returns the databases that existed when the dialog opened. */
+function useDatabaseNames(client: ViewProps["client"]): ReadonlySet<string> {
   const [names, setNames] = useState<ReadonlySet<string>>(new Set());
   useEffect(() => {
     client.databases({ level: "stale" }).then(
@@ -109,5 +133,5 @@ function useExists(client: ViewProps["client"], name: string): boolean {
       () => {},
     );
   }, [client]);
-  return names.has(name);
+  return names;
 }

@@ -10,3 +10,12 @@ export function nameOfFile(fileName: string): string {
     .replace(/[^A-Za-z0-9_.-]+/g, "-").replace(/^[-.]+|[-.]+$/g, "").slice(0, 64);
   return NAME.test(name) ? name : "";
 }
+
+/** Returns `name`, or a variant such as `shop-2` if it is taken. */
+export function unusedName(name: string, taken: ReadonlySet<string>): string {
+  let unused = name;
+  for (let count = 2; taken.has(unused); count++) {
+    unused = `${name.slice(0, 63 - String(count).length)}-${count}`;
+  }
+  return unused;
+}

@@ -26,6 +26,8 @@ export interface Watched {
   readonly connection: "connecting" | "connected" | "refused" | "lost";
   /** The error with which the token was rejected. */
   readonly rejection: WalraftError | undefined;
+  /** Why the page's node has not returned its status yet. Undefined once it has. */
+  readonly firstFailure: WalraftError | undefined;
   /** Undefined until the first response arrives. */
   readonly overview: ClusterOverview | undefined;
   /** The ID of the node that served the page, or undefined if it has never responded. */
@@ -58,6 +60,7 @@ export class ClusterWatch {
   #current: Watched = {
     connection: "connecting",
     rejection: undefined,
+    firstFailure: undefined,
     overview: undefined,
     servedBy: undefined,
     isServedByLost: false,
@@ -135,7 +138,11 @@ export class ClusterWatch {
     const own = nodes[0]?.info.response;
     const rejection = isRejection(own) ? own : undefined;
     const id = infoOf(own)?.nodeId ?? servedBy;
-    this.#current = next(this.#current, replies, { rejection, servedBy: id, atMs: nowMs(), origin });
+    const failure = isWalraftError(own) ? own : this.#current.firstFailure;
+    this.#current = {
+      ...next(this.#current, replies, { rejection, servedBy: id, atMs: nowMs(), origin }),
+      firstFailure: id === undefined ? failure : undefined,
+    };
     for (const listener of this.#listeners) listener();
   }
 

@@ -2,6 +2,8 @@ import { useRef, useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { formatDuration } from "../parts/format.ts";
+import { useAction } from "../parts/use_action.ts";
+import { callInputs } from "../user_input.ts";
 import type { ProcedureInfo } from "./module_list.ts";
 import { type CallOutcome, callProcedure } from "./procedure_call.ts";
 
@@ -13,33 +15,29 @@ interface CallDialogProps {
   readonly onClose: () => void;
 }
 
-/** The last input for each procedure, kept until the page is reloaded. */
-const inputs = new Map<string, string>();
-
 /** Lets the user call a procedure repeatedly, and shows its result, output and errors. */
 export function CallDialog({ database, asOf, module, procedure, onClose }: CallDialogProps) {
   const { name, onlyReads } = procedure;
   const place = `${database.name} ${module}.${name}`;
-  const [input, setInput] = useState(() => inputs.get(place) ?? "");
-  const [isRunning, setIsRunning] = useState(false);
+  const [input, setInput] = useState(() => callInputs.get(place) ?? "");
+  const { isBusy: isRunning, start } = useAction(`Cannot call ${module}.${name}`);
+  const isLocked = isRunning && !onlyReads;
   const [outcome, setOutcome] = useState<CallOutcome>();
   const form = useRef<HTMLFormElement>(null);
-  const call = async (isDry: boolean) => {
-    if (isRunning) return;
-    inputs.set(place, input);
-    setIsRunning(true);
-    setOutcome(undefined);
-    setOutcome(await callProcedure({ database, asOf, module, procedure: name, input, isDry }));
-    setIsRunning(false);
-  };
+  const call = (isDry: boolean) =>
+    start(async () => {
+      callInputs.set(place, input);
+      setOutcome(undefined);
+      setOutcome(await callProcedure({ database, asOf, module, procedure: name, input, isDry }));
+    });
   return (
-    <Dialog title={`Call ${module}.${name}`} onClose={onClose}>
+    <Dialog title={`Call ${module}.${name}`} isLocked={isLocked} onClose={onClose}>
       <form
         ref={form}
         class="call"
         onSubmit={(event) => {
           event.preventDefault();
-          void call(false);
+          call(false);
         }}
       >
         <label class="field">
@@ -62,7 +60,7 @@ export function CallDialog({ database, asOf, module, procedure, onClose }: CallD
           ? null
           : <p class="quiet">A call may change {database.name}. A dry run shows what it would change.</p>}
         <div class="buttons">
-          <button type="button" onClick={onClose}>Close</button>
+          <button type="button" disabled={isLocked} onClick={onClose}>Close</button>
           {onlyReads
             ? null
             : <button type="button" aria-disabled={isRunning} onClick={() => call(true)}>Dry run</button>}

@@ -3,6 +3,7 @@ import type { AsOf, Database } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { report, showError } from "../parts/messages.ts";
+import { useAction } from "../parts/use_action.ts";
 import { JobDialog } from "./job_dialog.tsx";
 import type { FailedJob } from "./job_list.ts";
 
@@ -23,14 +24,14 @@ export function FailedJobs(props: FailedJobsProps) {
   const { database, asOf, mayChange, jobs, total, onChanged, onMore } = props;
   const [open, setOpen] = useState<FailedJob | "all">();
   const close = () => setOpen(undefined);
-  const retry = async (which: number | { readonly names: string }) => {
-    try {
-      report(`${formatNumberOf(await database.jobs.retry(which), "job")} will be retried`);
-    } catch (error) {
-      showError("Cannot retry", error);
-    }
-    onChanged();
-  };
+  const { isBusy, start } = useAction("Cannot retry", onChanged);
+  const retry = (which: number | { readonly names: string }) =>
+    start(() =>
+      database.jobs.retry(which).then(
+        (count) => report(`${formatNumberOf(count, "job")} will be retried`),
+        (error) => showError("Cannot retry", error),
+      )
+    );
   const remove = async (which: number | { readonly names: string; readonly state: "failed" }) => {
     report(`Removed ${formatNumberOf(await database.jobs.remove(which), "job")}`);
     onChanged();
@@ -43,7 +44,9 @@ export function FailedJobs(props: FailedJobsProps) {
           {mayChange && total > 1
             ? (
               <>
-                <button type="button" onClick={() => retry({ names: "*" })}>Retry all</button>
+                <button type="button" disabled={isBusy} onClick={() => retry({ names: "*" })}>
+                  Retry all
+                </button>
                 <button type="button" onClick={() => setOpen("all")}>Remove all…</button>
               </>
             )
@@ -56,6 +59,7 @@ export function FailedJobs(props: FailedJobsProps) {
             <FailedRow
               key={job.id}
               job={job}
+              isBusy={isBusy}
               onOpen={() => setOpen(job)}
               onRetry={mayChange ? () => retry(job.id) : undefined}
             />
@@ -80,12 +84,13 @@ export function FailedJobs(props: FailedJobsProps) {
 
 interface FailedRowProps {
   readonly job: FailedJob;
+  readonly isBusy: boolean;
   readonly onOpen: () => void;
   /** Retries the job. Undefined if the token lacks permission to do so. */
   readonly onRetry: (() => void) | undefined;
 }
 
-function FailedRow({ job: { id, name, attempt, error }, onOpen, onRetry }: FailedRowProps) {
+function FailedRow({ job: { id, name, attempt, error }, isBusy, onOpen, onRetry }: FailedRowProps) {
   return (
     <li>
       <div>
@@ -95,7 +100,9 @@ function FailedRow({ job: { id, name, attempt, error }, onOpen, onRetry }: Faile
       </div>
       {onRetry === undefined ? null : (
         <div class="actions">
-          <button type="button" aria-label={`Retry job ${id}`} onClick={onRetry}>Retry</button>
+          <button type="button" aria-label={`Retry job ${id}`} disabled={isBusy} onClick={onRetry}>
+            Retry
+          </button>
           <button type="button" aria-label={`Remove job ${id}…`} onClick={onOpen}>Remove…</button>
         </div>
       )}

@@ -1,8 +1,8 @@
-import { useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { formatTime } from "../parts/format.ts";
+import { useAction } from "../parts/use_action.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { listReader } from "./built_in_reader.ts";
 import { showValue } from "./call_text.ts";
@@ -24,10 +24,9 @@ export function JobDialog({ database, asOf, job, onRemove, onClose }: JobDialogP
     (signal) => listReader(database, asOf, signal)<{ readonly data: unknown }>("jobs.list", { id }),
     [database, asOf, id],
   );
-  const [problem, setProblem] = useState<string>();
-  const remove = () => onRemove?.().then(onClose, (error) => setProblem(messageOf(error)));
+  const { isBusy, error: problem, start } = useAction(`Cannot remove job ${id}`, onClose);
   return (
-    <Dialog title={name} onClose={onClose}>
+    <Dialog title={name} isLocked={isBusy} onClose={onClose}>
       <div class="job">
         <p class="quiet">Job {id}, added {formatTime(new Date(addedMs))}</p>
         <h3>Error</h3>
@@ -40,12 +39,16 @@ export function JobDialog({ database, asOf, job, onRemove, onClose }: JobDialogP
             ? "This job no longer exists."
             : showValue(found.value[0]?.data)}
         </pre>
-        {problem === undefined ? null : <p role="alert">{problem}</p>}
+        {problem === undefined ? null : <p role="alert">{messageOf(problem)}</p>}
         <div class="buttons">
-          <button type="button" onClick={onClose}>Close</button>
+          <button type="button" disabled={isBusy} onClick={onClose}>Close</button>
           {onRemove === undefined
             ? null
-            : <button type="button" class="dangerous" onClick={remove}>Remove job</button>}
+            : (
+              <button type="button" class="dangerous" disabled={isBusy} onClick={() => start(onRemove)}>
+                Remove job
+              </button>
+            )}
         </div>
       </div>
     </Dialog>

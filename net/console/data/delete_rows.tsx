@@ -21,10 +21,16 @@ const ROWS_NAMED = 5;
 export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRowsProps) {
   const text = formatNumberOf(rows.length, "row");
   const confirm = async () => {
-    const kept = await deleteRows(database, table, rows);
-    if (kept < rows.length) report(`Deleted ${formatNumberOf(rows.length - kept, "row")} from ${table.name}`);
-    if (kept > 0) {
-      showError(`Cannot delete ${formatNumberOf(kept, "row")}`, "another client changed or deleted them");
+    const { deleted, conflicting, ignored } = await deleteRows(database, table, rows);
+    if (deleted > 0) report(`Deleted ${formatNumberOf(deleted, "row")} from ${table.name}`);
+    if (conflicting > 0) {
+      showError(
+        `Cannot delete ${formatNumberOf(conflicting, "row")}`,
+        "another client changed or deleted them",
+      );
+    }
+    if (ignored > 0) {
+      showError(`Cannot delete ${formatNumberOf(ignored, "row")}`, `a trigger of ${table.name} prevented it`);
     }
     onDone();
   };
@@ -42,7 +48,10 @@ export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRow
         ))}
         {rows.length > ROWS_NAMED ? <li>and {rows.length - ROWS_NAMED} more</li> : null}
       </ul>
-      <p>This cannot be undone here. Foreign keys may cascade the deletion to other rows.</p>
+      <p>
+        Foreign keys may cascade the deletion to other rows. If the cluster retains history, you can undo it
+        in the Timeline view.
+      </p>
     </ConfirmDialog>
   );
 }

@@ -5,7 +5,7 @@ import { type Database, isWalraftError } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
-import { useSave } from "../parts/use_save.ts";
+import { useAction } from "../parts/use_action.ts";
 import { type Editor, editorOf } from "./editors/editor_kind.ts";
 import { ValuePicker } from "./editors/value_picker.tsx";
 import type { Row } from "./row_edit.ts";
@@ -29,7 +29,7 @@ export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) 
     [table],
   );
   const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table, editors);
-  const { isSaving, error, start } = useSave(`Cannot add a row to ${table.name}`, onClose);
+  const { isBusy: isSaving, error, start } = useAction(`Cannot add a row to ${table.name}`, onClose);
   const pickerOf = (column: TableColumn) => {
     const [editor, text = ""] = [editors.get(column), typed.get(column.name)];
     const onText = (next: string) => change(column, next);
@@ -58,7 +58,7 @@ export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) 
   const canOverride = found.size > 0 && [...found.keys()].every((name) => warnings.get(name)?.canOverride);
   const wrong = wrongColumns(error);
   return (
-    <Dialog title={`New row in ${table.name}`} onClose={onClose}>
+    <Dialog title={`New row in ${table.name}`} isLocked={isSaving} onClose={onClose}>
       <form class="new-row" aria-busy={isSaving} noValidate onSubmit={submit}>
         {columns.map((column) => (
           <RowField
@@ -78,7 +78,7 @@ export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) 
         ))}
         {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
         <div class="buttons">
-          <button type="button" onClick={onClose}>Cancel</button>
+          <button type="button" disabled={isSaving} onClick={onClose}>Cancel</button>
           {canOverride ? <button type="button" disabled={isSaving} onClick={add}>Add anyway</button> : null}
           <button type="submit" class="primary" disabled={isSaving}>
             {isSaving ? "Adding…" : "Add row"}

@@ -54,6 +54,7 @@ function StepButtons({ steps, page, onPosition }: StepButtonsProps) {
             aria-label={NAMES[name]}
             title={NAMES[name]}
             disabled={to === undefined || page.isLoading}
+            data-repeatable
             onClick={() => to && onPosition(to)}
           >
             {SIGNS[name]}

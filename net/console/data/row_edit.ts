@@ -78,9 +78,37 @@ export function insertRow(table: Table, values: ReadonlyMap<string, SqlParameter
   };
 }
 
-export function deleteRow(table: Table, before: Row): SqlStatement {
-  const same = asSeen(table, before);
-  return { sql: `DELETE FROM ${quoteName(table.name)} WHERE ${same.sql}`, params: same.params };
+/** The maximum number of cells that one statement compares, which keeps it within SQLite's parameter limit. */
+const COMPARED_CELLS_MAX = 5_000;
+
+/**
+ * Builds the statements that delete the rows. In a table that refers to itself, one statement deletes many
+ * rows, so that they neither block nor change each other. Such a statement is slow to compile.
+ */
+export function deleteStatements(table: Table, rows: readonly Row[]): SqlStatement[] {
+  const refersToItself = table.foreignKeys.some((key) =>
+    key.table.toLowerCase() === table.name.toLowerCase()
+  );
+  const size = refersToItself ? Math.ceil(COMPARED_CELLS_MAX / table.columns.length) : 1;
+  return Array.from({ length: Math.ceil(rows.length / size) }, (_, i) => {
+    const group = rows.slice(i * size, (i + 1) * size);
+    return onRows("DELETE", table, group.map((row) => asSeen(table, row)));
+  });
+}
+
+/** Builds a query that counts the rows that still exist. */
+export function countPresent(table: Table, rows: readonly Row[]): SqlStatement {
+  return onRows("SELECT count(*)", table, rows.map((row) => joined(keyConditions(table, row))));
+}
+
+/** Builds a query that returns 1 if the row is unchanged, and otherwise 0. */
+export function countUnchanged(table: Table, row: Row): SqlStatement {
+  return onRows("SELECT count(*)", table, [asSeen(table, row)]);
+}
+
+function onRows(verb: string, table: Table, matches: readonly Condition[]): SqlStatement {
+  const { sql, params } = joined(matches, "OR");
+  return { sql: `${verb} FROM ${quoteName(table.name)} WHERE ${sql}`, params };
 }
 
 /** Builds a query that rereads the row. */
@@ -118,9 +146,9 @@ function asSeen(table: Table, row: Row): Condition {
   return joined([...keyConditions(table, row), ...cells]);
 }
 
-function joined(conditions: readonly Condition[]): Condition {
+function joined(conditions: readonly Condition[], operator: "AND" | "OR" = "AND"): Condition {
   return {
-    sql: conditions.map(({ sql }) => sql).join(" AND "),
+    sql: conditions.map(({ sql }) => sql).join(` ${operator} `),
     params: conditions.flatMap(({ params }) => params),
   };
 }

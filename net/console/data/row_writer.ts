@@ -1,7 +1,16 @@
 /** Sends row edits and reports conflicts with concurrent changes. */
 import type { Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue, toCellText } from "../grid/cell.ts";
-import { changedColumns, deleteRow, insertRow, type Row, selectRow, updateRow } from "./row_edit.ts";
+import {
+  changedColumns,
+  countPresent,
+  countUnchanged,
+  deleteStatements,
+  insertRow,
+  type Row,
+  selectRow,
+  updateRow,
+} from "./row_edit.ts";
 import { readerOf, toRow, withStoredBytes } from "./table_reader.ts";
 import type { Table, TableColumn } from "./table_schema.ts";
 
@@ -36,11 +45,18 @@ export async function saveCell(change: CellChange, onConflict: (now: Row) => voi
   const [found] = (await database.query(sql, params, EXACT)).rows;
   if (found === undefined) throw new Error("Nothing was saved: another client deleted this row");
   const now = toRow(table, found);
+  if (update.before === undefined && changedColumns(table, row, now).length === 0) {
+    throw new Error(`Nothing was saved: ${ignoredBy(table)} ignored the change`);
+  }
   onConflict(now);
   throw new Error(
     `Nothing was saved: another client changed this row. ${describeChanges(table, row, now)}. ` +
       "Save again to overwrite it",
   );
+}
+
+function ignoredBy({ name }: Table): string {
+  return `an ON CONFLICT clause or a trigger of ${name}`;
 }
 
 /** The maximum number of changed columns listed in a conflict message. */
@@ -61,16 +77,35 @@ export async function addRow(
   table: Table,
   values: ReadonlyMap<string, SqlParameter>,
 ): Promise<void> {
-  await write(database, insertRow(table, values));
+  const added = await write(database, insertRow(table, values));
+  if (added.length === 0) throw new Error(`No row was added: ${ignoredBy(table)} ignored it`);
 }
 
-/** Deletes the rows that are unchanged since the user saw them. Returns the number of rows skipped. */
-export async function deleteRows(database: Database, table: Table, rows: readonly Row[]): Promise<number> {
+/** The number of selected rows with each outcome. */
+interface Deletion {
+  readonly deleted: number;
+  /** Another client changed or deleted these rows first. */
+  readonly conflicting: number;
+  /** A trigger prevented the deletion of these rows. */
+  readonly ignored: number;
+}
+
+/** Deletes the rows that are unchanged since the user saw them. */
+export async function deleteRows(database: Database, table: Table, rows: readonly Row[]): Promise<Deletion> {
   const read = readerOf(database, undefined);
-  const statements: SqlStatement[] = [];
-  for (const row of rows) statements.push(deleteRow(table, await withStoredBytes(read, table, row)));
-  const { results } = await database.batch(statements);
-  return results.filter(({ changes }) => changes === 0).length;
+  const exact: Row[] = [];
+  for (const row of rows) exact.push(await withStoredBytes(read, table, row));
+  // A statement's change count omits the selected rows that a cascade deleted first, so count the rows.
+  const present = countPresent(table, exact);
+  const { results } = await database.batch<SqlValue[]>(
+    [...exact.map((row) => countUnchanged(table, row)), present, ...deleteStatements(table, exact), present],
+    EXACT,
+  );
+  const counts = results.map(({ rows }) => Number(rows[0]?.[0]));
+  const unchanged = counts.slice(0, rows.length).filter((count) => count > 0).length;
+  const deleted = counts[rows.length]! - counts.at(-1)!;
+  const conflicting = rows.length - Math.max(unchanged, deleted);
+  return { deleted, conflicting, ignored: rows.length - deleted - conflicting };
 }
 
 async function write(database: Database, { sql, params }: SqlStatement): Promise<readonly SqlValue[][]> {

@@ -1,5 +1,7 @@
-import { type Inputs, useEffect, useState } from "preact/hooks";
+import { type Inputs, useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
+import type { Watched } from "../cluster/cluster_watch.ts";
+import { useWatched } from "../cluster/use_watched.ts";
 import { Grid, type GridColumn } from "../grid/grid.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { DeleteRows } from "./delete_rows.tsx";
@@ -28,7 +30,12 @@ export function RowsView(props: RowsViewProps) {
   const dialogProps = { ...props, table, onDone: reload, onClose: () => setDialog(undefined) };
   return (
     <>
-      <FilterBar table={table} filters={place.filters} onFilters={(filters) => onPlace({ filters })} />
+      <FilterBar
+        key={JSON.stringify(table.columns.map(({ name }) => name))}
+        table={table}
+        filters={place.filters}
+        onFilters={(filters) => onPlace({ filters })}
+      />
       {page.error === undefined ? null : <p role="alert">Cannot read the rows: {messageOf(page.error)}</p>}
       <Grid
         label={`Rows of ${table.name}`}
@@ -90,8 +97,15 @@ function toGridColumns(table: Table, sort: RowSort | undefined): GridColumn[] {
 }
 
 function LiveState({ error, isHeld }: { readonly error: unknown; readonly isHeld: boolean }) {
+  const isAvailable = useWatched(hasWorkingLeader);
+  if (!isAvailable) return <span class="live-state">Updates stopped: the cluster is unavailable</span>;
   if (error !== undefined) return <span class="live-state" title={messageOf(error)}>Updates stopped</span>;
   return <span class={isHeld ? "live-state" : "live-state on"}>{isHeld ? "Updates paused" : "Live"}</span>;
+}
+
+function hasWorkingLeader({ overview }: Watched): boolean {
+  return overview !== undefined && overview.votersWorking >= overview.majority &&
+    (overview.leaderId ?? overview.unreachableLeaderId) !== undefined;
 }
 
 /**
@@ -100,7 +114,7 @@ function LiveState({ error, isHeld }: { readonly error: unknown; readonly isHeld
  */
 function useSelection(keys: readonly string[], resets: Inputs) {
   const [selected, setSelected] = useState<readonly string[]>([]);
-  useEffect(() => setSelected([]), resets);
+  useLayoutEffect(() => setSelected([]), resets);
   useEffect(() => setSelected((before) => before.filter((key) => keys.includes(key))), [keys]);
   const chosen = new Set(keys.flatMap((key, at) => selected.includes(key) ? [at] : []));
   const choose = (row: number | "all") => {

@@ -1,6 +1,7 @@
 /** The part of the URL after the database name, such as `city/sort/name/up/where/country/equals/NO`. */
 import { FILTER_OPERATORS, type FilterOperator, type RowFilter } from "./row_filter.ts";
 import type { RowChoice } from "./table_reader.ts";
+import type { Table } from "./table_schema.ts";
 
 export interface TablePlace extends RowChoice {
   /** Undefined for the overview of all tables. */
@@ -29,6 +30,16 @@ export function toTablePlace([table, ...settings]: readonly string[]): TablePlac
     }
   }
   return { table: table === "" ? undefined : table, part, sort, filters };
+}
+
+/** Keeps only the filters and the sort order whose columns the table has. As in SQLite, case is ignored. */
+export function withinColumns(place: TablePlace, { columns }: Table): TablePlace {
+  const resolve = <T extends { readonly column: string }>(setting: T): T[] => {
+    const found = columns.find(({ name }) => name === setting.column) ??
+      columns.find(({ name }) => name.toLowerCase() === setting.column.toLowerCase());
+    return found === undefined ? [] : [{ ...setting, column: found.name }];
+  };
+  return { ...place, sort: place.sort && resolve(place.sort)[0], filters: place.filters.flatMap(resolve) };
 }
 
 export function fromTablePlace({ table, part, sort, filters }: TablePlace): string[] {

@@ -233,9 +233,9 @@ export function toStatement(table: Table, { sort, filters }: RowChoice): Require
 } {
   const conditions = filterConditions(table, filters);
   const columns = table.columns.map(({ name }) => quoteName(name)).join(", ");
-  const order = sort === undefined
-    ? ""
-    : ` ORDER BY ${quoteName(sort.column)}${sort.isDescending ? " DESC" : ""}`;
+  const terms = sort === undefined ? [] : [quoteName(sort.column), ...rowKeyOf(table) ?? []];
+  const direction = sort?.isDescending ? " DESC" : "";
+  const order = terms.length === 0 ? "" : ` ORDER BY ${terms.map((term) => term + direction).join(", ")}`;
   return {
     sql: `SELECT ${columns} FROM ${quoteName(table.name)}${toWhere(conditions)}${order}`,
     params: conditions.flatMap(({ params }) => params),

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import type { SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { CutValue } from "../grid/cell.ts";
-import { changedColumns, deleteRow, insertRow, type Row, selectRow, updateRow } from "./row_edit.ts";
+import { changedColumns, deleteStatements, insertRow, type Row, selectRow, updateRow } from "./row_edit.ts";
 import {
   countRows,
   FIRST_PAGE,
@@ -85,14 +85,14 @@ Deno.test("updateRow() does not overwrite a concurrent change", async () => {
   deepEqual(run(updateRow(table, long, seen)), [], "the end of a long value is compared too");
 });
 
-Deno.test("insertRow() applies defaults, and deleteRow() deletes only an unchanged row", async () => {
+Deno.test("insertRow() applies defaults, and deleteStatements() deletes only an unchanged row", async () => {
   const { table } = await open("many");
   const [added] = run(insertRow(table, new Map([["v", "new"]])));
   const row = toRow(table, added ?? []);
   deepEqual(row.cells, [3601n, "new"]);
-  run(deleteRow(table, { ...row, cells: [3601n, "old"] }));
+  run(deleteStatements(table, [{ ...row, cells: [3601n, "old"] }])[0]!);
   equal(run(selectRow(table, row)).length, 1);
-  run(deleteRow(table, row));
+  run(deleteStatements(table, [row])[0]!);
   equal(run(selectRow(table, row)).length, 0);
   const pair = await open("pair");
   for (const row of pair.rows) equal(run(selectRow(pair.table, row)).length, 1);
@@ -145,7 +145,7 @@ Deno.test("rows with invalid UTF-8 in a value or a key can be updated and delete
     db.exec(`UPDATE latin SET note = ${latin("a942")} WHERE n = 1`);
     deepEqual(await update(second, "n"), [], "a concurrent change is still detected");
     const now = toRow(table, run(selectRow(table, second))[0] ?? []);
-    run(deleteRow(table, await withStoredBytes(read, table, now)));
+    run(deleteStatements(table, [await withStoredBytes(read, table, now)])[0]!);
     deepEqual(run({ sql: "SELECT hex(k), hex(note), long, n FROM latin" }), [["4DF6", "A941", "7", 7n]]);
     db.exec("DROP TABLE latin");
   }

@@ -1,11 +1,14 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { ExportDialog } from "../files/export_dialog.tsx";
 import { ImportDialog } from "../files/import_dialog.tsx";
 import { useMount } from "../mounts/use_mount.ts";
+import { formatNumberOf } from "../parts/format.ts";
+import { showError } from "../parts/messages.ts";
+import { redirect } from "../place.ts";
 import { RowsView } from "./rows_view.tsx";
 import { SchemaView } from "./schema_view.tsx";
-import type { TablePlace } from "./table_place.ts";
+import { fromTablePlace, type TablePlace, withinColumns } from "./table_place.ts";
 import { toStatement } from "./table_reader.ts";
 import { readOnlyReason, type Table } from "./table_schema.ts";
 
@@ -20,7 +23,8 @@ export interface TableViewProps {
   readonly onPlace: (next: Partial<TablePlace>) => void;
 }
 
-export function TableView(props: TableViewProps) {
+export function TableView(given: TableViewProps) {
+  const props = { ...given, place: useExistingColumns(given) };
   const { table, place, onPlace } = props;
   const reason = useMount().rejectsWrites
     ? "Read-only: only a mount can write to this database"
@@ -43,7 +47,9 @@ export function TableView(props: TableViewProps) {
           ))}
         </div>
         {reason === undefined ? null : <span class="reason">{reason}</span>}
+        {/* The key closes an export dialog whose filter was removed. */}
         <FileButtons
+          key={place.filters.length}
           {...props}
           mayImport={reason === undefined && props.mayCreate}
           onImported={() => setImports(imports + 1)}
@@ -54,6 +60,24 @@ export function TableView(props: TableViewProps) {
         : <RowsView key={imports} {...props} readOnlyReason={reason} />}
     </section>
   );
+}
+
+/** Removes the filters and the sort order whose column was renamed or dropped, and reports each removed filter. */
+function useExistingColumns({ database, table, place }: TableViewProps): TablePlace {
+  const existing = withinColumns(place, table);
+  const removed = place.filters.length - existing.filters.length;
+  const isChanged = removed > 0 || (place.sort !== undefined && existing.sort === undefined);
+  useEffect(() => {
+    if (!isChanged) return;
+    if (removed > 0) {
+      showError(
+        `Removed ${formatNumberOf(removed, "filter")}`,
+        `${table.name} no longer has the filtered column`,
+      );
+    }
+    redirect({ view: "data", database: database.name, rest: fromTablePlace(existing) });
+  }, [isChanged]);
+  return existing;
 }
 
 interface FileButtonsProps extends TableViewProps {
@@ -68,8 +92,15 @@ function FileButtons(
 ) {
   const [dialog, setDialog] = useState<"export" | "import">();
   const onClose = () => setDialog(undefined);
-  const all = { label: "All rows", subject: { table: table.name } };
-  const fitting = { label: "Filtered rows", subject: toStatement(table, place) };
+  const isFiltered = place.filters.length > 0;
+  const shown = {
+    label: isFiltered ? "Filtered rows" : "All rows, sorted",
+    subject: { ...toStatement(table, place), from: table.name },
+  };
+  const all = {
+    label: place.sort === undefined ? "All rows" : "All rows, unsorted",
+    subject: { table: table.name },
+  };
   return (
     <span class="files">
       {mayImport ? <button type="button" onClick={() => setDialog("import")}>Import…</button> : null}
@@ -79,7 +110,7 @@ function FileButtons(
           database={database}
           asOf={asOf}
           name={table.name}
-          subjects={place.filters.length === 0 ? [all] : [fitting, all]}
+          subjects={isFiltered || place.sort !== undefined ? [shown, all] : [all]}
           onClose={onClose}
         />
       )}

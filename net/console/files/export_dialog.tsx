@@ -5,6 +5,7 @@ import type { ExportFormat } from "../../tabular/row_writer.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
+import { TextField } from "../parts/text_field.tsx";
 import { saveFile } from "./save_file.ts";
 
 interface ExportDialogProps {
@@ -41,9 +42,11 @@ export function ExportDialog({ database, asOf, name, subjects, onClose }: Export
   const [rows, setRows] = useState<number>();
   const end = useRef(new AbortController());
   useEffect(() => () => end.current.abort(), []);
+  const [table, setTable] = useState("");
+  const subject = subjects[chosen]?.subject;
+  const { format, guardsFormulas = false } = KINDS[kind] ?? { format: "csv" };
+  const needsTable = format === "sql" && subject !== undefined && !("table" in subject || "from" in subject);
   const save = async () => {
-    const subject = subjects[chosen]?.subject;
-    const { format, guardsFormulas = false } = KINDS[kind] ?? { format: "csv" };
     if (subject === undefined) return;
     const parts: Blob[] = [];
     const options = {
@@ -51,16 +54,20 @@ export function ExportDialog({ database, asOf, name, subjects, onClose }: Export
       timeoutMs: EXPORT_MS_MAX,
       onRows: setRows,
       guardsFormulas,
+      ...(needsTable ? { table } : {}),
       ...(asOf === undefined ? {} : { asOf }),
     };
     const take = (text: string) => void parts.push(new Blob([text]));
-    const done = await exportRows(database, subject, format, take, options);
+    const done = await exportRows(database, subject, format, take, options).catch((error) => {
+      if (!end.current.signal.aborted) throw error;
+    });
+    if (done === undefined) return;
     saveFile(`${name}.${format}`, new Blob(parts));
     report(`Saved ${formatNumberOf(done.rows, "row")} as ${name}.${format}`);
     for (const note of done.notes) report(note);
   };
   return (
-    <ConfirmDialog title="Export rows" action="Export" onConfirm={save} onClose={onClose}>
+    <ConfirmDialog title="Export rows" action="Export" isAbortable onConfirm={save} onClose={onClose}>
       {subjects.length < 2 ? null : (
         <label class="field">
           <span>Rows</span>
@@ -75,6 +82,17 @@ export function ExportDialog({ database, asOf, name, subjects, onClose }: Export
           {KINDS.map(({ label }, i) => <option key={i} value={i}>{label}</option>)}
         </select>
       </label>
+      {needsTable
+        ? (
+          <TextField
+            label="Table to insert into"
+            value={table}
+            required
+            spellcheck={false}
+            onChange={setTable}
+          />
+        )
+        : null}
       {rows === undefined ? null : <p class="quiet" role="status">{formatNumberOf(rows, "row")} read</p>}
     </ConfirmDialog>
   );

@@ -3,9 +3,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import type { Database } from "../../client/mod.ts";
 import { EncodingError } from "../../common/file_encoding.ts";
 import { importRows } from "../../tabular/import_rows.ts";
-import { inspectFile } from "../../tabular/inspect_file.ts";
-import type { FileSource, Inspection, ReadOptions } from "../../tabular/tabular_types.ts";
-import { readTable } from "../../tabular/target_table.ts";
+import type { FileSource } from "../../tabular/tabular_types.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
 import { report } from "../parts/messages.ts";
@@ -13,6 +11,7 @@ import { TextField } from "../parts/text_field.tsx";
 import { EncodingChoice } from "./encoding_choice.tsx";
 import { ImportPlan } from "./import_plan.tsx";
 import { tableNameOf } from "./table_name.ts";
+import { useImportPlan } from "./use_import_plan.ts";
 import { withoutFlags } from "./without_flags.ts";
 import "./files.css";
 
@@ -26,19 +25,22 @@ interface ImportDialogProps {
 
 /** Asks for a file, previews its contents and imports its rows. */
 export function ImportDialog({ database, table, onDone, onClose }: ImportDialogProps) {
-  const [file, setFile] = useState<File>();
+  const [file, setFile] = useState<FileSource>();
   const [name, setName] = useState(table ?? "");
   const [rows, setRows] = useState<number>();
-  const { plan, error, isMisencoded, options, setOptions, setPlan } = useInspection(file, database, table);
+  const choices = useImportPlan(file, database, table);
+  const { plan, error, isReading, encoding } = choices;
+  const isMisencoded = error instanceof Error && error.cause instanceof EncodingError;
   const end = useRef(new AbortController());
-  useEffect(() => () => end.current.abort(), []);
+  useEffect(
+    () => () => end.current.abort(new Error("the import was canceled, and nothing was imported")),
+    [],
+  );
   const run = async () => {
-    if (file === undefined) return;
-    if (error !== undefined) throw new Error(error);
-    if (plan === undefined) throw new Error("The file is still being read; wait a moment");
-    const { signal } = end.current;
-    const done = await importRows(database, name, sourceOf(file), plan, {
-      signal,
+    if (file === undefined || plan === undefined) return;
+    const done = await importRows(database, name, file, plan, {
+      signal: end.current.signal,
+      mustBeNew: table === undefined,
       onProgress: (progress) => setRows(progress.rows),
     });
     report(`Added ${formatNumberOf(done.rows, "row")} to ${name}`);
@@ -49,6 +51,8 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
     <ConfirmDialog
       title={table === undefined ? "New table from a file" : `Import rows into ${table}`}
       action={plan === undefined ? "Import" : `Import ${formatNumberOf(plan.rows, "row")}`}
+      isReady={!isReading && error === undefined && plan?.questions.length === 0}
+      isAbortable
       onConfirm={run}
       onClose={onClose}
     >
@@ -58,8 +62,8 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
           type="file"
           required
           onChange={({ currentTarget: { files } }) => {
-            setFile(files?.[0]);
-            setOptions({});
+            setFile(files?.[0] && sourceOf(files[0]));
+            choices.reset();
             if (table === undefined && files?.[0] !== undefined) setName(tableNameOf(files[0].name));
           }}
         />
@@ -67,30 +71,14 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
       {table === undefined
         ? <TextField label="Table name" value={name} required spellcheck={false} onChange={setName} />
         : null}
-      {error === undefined ? null : <p role="alert">{error}</p>}
-      {isMisencoded || options.encoding !== undefined
-        ? (
-          <EncodingChoice
-            encoding={options.encoding}
-            onChange={(encoding) => {
-              // The plan and the earlier responses describe other text.
-              setPlan(undefined);
-              setOptions(encoding === undefined ? {} : { encoding });
-            }}
-          />
-        )
+      {error === undefined ? null : <p role="alert">{withoutFlags(messageOf(error))}</p>}
+      {isMisencoded || encoding !== undefined
+        ? <EncodingChoice encoding={encoding} onChange={choices.setEncoding} />
         : null}
-      {file !== undefined && plan === undefined && error === undefined
-        ? <p class="quiet" role="status">Reading the file…</p>
-        : null}
-      {plan === undefined ? null : (
-        <ImportPlan
-          plan={plan}
-          isNew={table === undefined}
-          onResponse={(response) => setOptions({ ...options, ...response })}
-          onPlan={setPlan}
-        />
-      )}
+      {isReading && plan === undefined ? <p class="quiet" role="status">Reading the file…</p> : null}
+      {plan === undefined || isMisencoded
+        ? null
+        : <ImportPlan {...choices} plan={plan} isNew={table === undefined} />}
       {rows === undefined ? null : <p class="quiet" role="status">{formatNumberOf(rows, "row")} sent</p>}
     </ConfirmDialog>
   );
@@ -98,31 +86,4 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
 
 function sourceOf(file: File): FileSource {
   return { name: file.name, bytes: file.size, open: () => file.stream() };
-}
-
-/** Inspects the file, and inspects it again whenever the user changes a read option. */
-function useInspection(file: File | undefined, database: Database, table: string | undefined) {
-  const [options, setOptions] = useState<ReadOptions>({});
-  const [plan, setPlan] = useState<Inspection>();
-  const [thrown, setThrown] = useState<unknown>();
-  useEffect(() => {
-    const end = new AbortController();
-    const { signal } = end;
-    setThrown(undefined);
-    if (Object.keys(options).length === 0) setPlan(undefined);
-    if (file !== undefined) {
-      const inspect = async () => {
-        const target = table === undefined ? undefined : await readTable(database, table, { signal });
-        return await inspectFile(sourceOf(file), { ...options, target }, { signal });
-      };
-      inspect().then(
-        (found) => signal.aborted || setPlan(found),
-        (error) => signal.aborted || setThrown(error),
-      );
-    }
-    return () => end.abort();
-  }, [file, options]);
-  const error = thrown === undefined ? undefined : withoutFlags(messageOf(thrown));
-  const isMisencoded = thrown instanceof Error && thrown.cause instanceof EncodingError;
-  return { plan, error, isMisencoded, options, setOptions, setPlan };
 }

@@ -1,33 +1,17 @@
-import { nameColumns } from "../../tabular/csv_layout.ts";
-import {
-  CHOSEN,
-  type ColumnPlan,
-  type ColumnType,
-  type Inspection,
-  type ReadOptions,
-  withResponse,
-} from "../../tabular/tabular_types.ts";
+import type { ColumnType, Inspection } from "../../tabular/tabular_types.ts";
+import type { ImportChoices } from "./use_import_plan.ts";
 import { withoutFlags } from "./without_flags.ts";
 
-interface ImportPlanProps {
+interface ImportPlanProps extends Pick<ImportChoices, "respond" | "rename" | "setType"> {
   readonly plan: Inspection;
   /** Whether the table is new, in which case its columns can be renamed. */
   readonly isNew: boolean;
-  readonly onResponse: (response: ReadOptions) => void;
-  readonly onPlan: (plan: Inspection) => void;
 }
 
 const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];
 
 /** Shows the detected columns and asks the user to resolve any ambiguities. */
-export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps) {
-  const change = (column: ColumnPlan, change: Partial<ColumnPlan>) =>
-    onPlan({ ...plan, columns: plan.columns.map((each) => each === column ? { ...each, ...change } : each) });
-  const chooseType = (column: ColumnPlan, type: ColumnType) => {
-    if (isNew) return change(column, { type, why: CHOSEN });
-    const name = nameColumns(plan.layout.names, plan.layout.names.length)[column.position] ?? column.name;
-    onResponse({ types: { ...plan.options.types, [name]: type } });
-  };
+export function ImportPlan({ plan, isNew, respond, rename, setType }: ImportPlanProps) {
   return (
     <>
       {plan.questions.map(({ option, text, choices }) => (
@@ -37,7 +21,7 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
             <button
               key={value}
               type="button"
-              onClick={() => onResponse(withResponse({ types: plan.options.types ?? {} }, option, value))}
+              onClick={() => respond(option, value)}
             >
               {meaning}
             </button>
@@ -63,7 +47,8 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
                       <input
                         aria-label={`Name of column ${column.position + 1}`}
                         value={column.name}
-                        onChange={(event) => change(column, { name: event.currentTarget.value })}
+                        required
+                        onInput={(event) => rename(column.position, event.currentTarget.value)}
                       />
                     )
                     : column.name}
@@ -72,7 +57,7 @@ export function ImportPlan({ plan, isNew, onResponse, onPlan }: ImportPlanProps)
                   <select
                     aria-label={`Type of ${column.name}`}
                     value={column.type}
-                    onChange={(event) => chooseType(column, event.currentTarget.value as ColumnType)}
+                    onChange={(event) => setType(column.position, event.currentTarget.value as ColumnType)}
                   >
                     {TYPES.map((type) => <option key={type} value={type}>{type}</option>)}
                   </select>

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Client } from "../../client/mod.ts";
+import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
@@ -18,6 +19,7 @@ export function CreateDialog({ client, onCreated, onClose }: CreateDialogProps) 
       action="Create database"
       onClose={onClose}
       onConfirm={async () => {
+        requireDatabaseName(name);
         await client.createDatabase(name);
         report(`Created database ${name}`);
         onCreated(name);

@@ -4,7 +4,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { toBase64 } from "../../client/values/json_values.ts";
 import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
-import { useSave } from "../parts/use_save.ts";
+import { useAction } from "../parts/use_action.ts";
 import { saveFile } from "../files/save_file.ts";
 import { useFileNames } from "../mounts/file_names.ts";
 import { type InputWarning, toCopyText, toHex, toTypedText } from "./cell.ts";
@@ -123,7 +123,7 @@ function ValueForm(props: ValueFormProps) {
   const [warning, setWarning] = useState<InputWarning>();
   const editor = useMemo(() => isLarge || onSave === undefined ? undefined : props.editorFor?.(value), []);
   const stored = editor?.toStored(text) ?? text;
-  const { isSaving, error, start } = useSave(`Cannot save ${name}`, onClose);
+  const { isBusy: isSaving, error, start } = useAction(`Cannot save ${name}`, onClose);
   const save = (input: CellInput) => {
     if (onSave === undefined) return;
     setWarning(undefined);
@@ -174,7 +174,7 @@ function ValueForm(props: ValueFormProps) {
         {!isReadOnly && value === null && canBeEmpty
           ? <button type="button" onClick={() => save({ value: "" })}>Set to empty text</button>
           : null}
-        {isReadOnly || !isBlob ? null : <FileButton onFile={(bytes) => save({ value: bytes })} />}
+        {isReadOnly || !takesFile(props) ? null : <FileButton onFile={(bytes) => save({ value: bytes })} />}
         <span class="quiet">{sizeOf(value)}</span>
         {isBlob || isLarge
           ? <DownloadButton {...{ name, value }} />
@@ -183,6 +183,10 @@ function ValueForm(props: ValueFormProps) {
       {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
     </form>
   );
+}
+
+function takesFile({ value, type }: ValueFormProps): boolean {
+  return value instanceof Uint8Array || /blob/i.test(type) || (value === null && type === "");
 }
 
 function isTooLargeToEdit(value: SqlValue): boolean {

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { useAction } from "./use_action.ts";
 import "./dialog.css";
 
 interface DialogProps {
@@ -9,8 +10,13 @@ interface DialogProps {
   readonly children: ComponentChildren;
 }
 
-/** A modal dialog. The browser traps the focus inside it and closes it on Escape. */
-export function Dialog({ title, onClose, children }: DialogProps) {
+/**
+ * A modal dialog. The browser traps the focus inside it and closes it on Escape.
+ * @param isLocked whether to ignore Escape, because a request that cannot be canceled is in flight
+ */
+export function Dialog(
+  { title, isLocked = false, onClose, children }: DialogProps & { readonly isLocked?: boolean },
+) {
   const element = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const latest = useRef(onClose);
@@ -28,7 +34,12 @@ export function Dialog({ title, onClose, children }: DialogProps) {
     };
   }, []);
   return (
-    <dialog ref={element} aria-labelledby={titleId}>
+    <dialog
+      ref={element}
+      aria-labelledby={titleId}
+      closedby={isLocked ? "none" : undefined}
+      onCancel={(event) => isLocked && event.preventDefault()}
+    >
       <h2 id={titleId}>{title}</h2>
       {children}
     </dialog>
@@ -43,32 +54,27 @@ interface ConfirmDialogProps extends DialogProps {
   readonly nameToType?: string;
   /** Whether to skip `onClose` after success, because the caller replaces the dialog. */
   readonly staysOpen?: boolean;
+  /** False disables the confirmation button. */
+  readonly isReady?: boolean;
+  /** Whether closing the dialog aborts `onConfirm`. Otherwise, it cannot be closed while that runs. */
+  readonly isAbortable?: boolean;
   /** The button is disabled while this runs, and any error appears in the dialog. */
   readonly onConfirm: () => Promise<unknown>;
 }
 
 /** Asks the user to confirm the action described in `children`, runs it, and closes on success. */
-export function ConfirmDialog(
-  { title, action, isDangerous = false, nameToType, staysOpen = false, onConfirm, onClose, children }:
-    ConfirmDialogProps,
-) {
+export function ConfirmDialog(props: ConfirmDialogProps) {
+  const { title, action, nameToType, onConfirm, onClose, children } = props;
+  const { isDangerous = false, staysOpen = false, isReady = true, isAbortable = false } = props;
   const [typed, setTyped] = useState("");
-  const [isBusy, setIsBusy] = useState(false);
-  const [error, setError] = useState<string>();
-  const submit = async (event: Event) => {
+  const { isBusy, error, start } = useAction(`${action} failed`, staysOpen ? undefined : onClose);
+  const isLocked = isBusy && !isAbortable;
+  const submit = (event: Event) => {
     event.preventDefault();
-    setIsBusy(true);
-    setError(undefined);
-    try {
-      await onConfirm();
-      if (!staysOpen) onClose();
-    } catch (thrown) {
-      setError(messageOf(thrown));
-      setIsBusy(false);
-    }
+    start(onConfirm);
   };
   return (
-    <Dialog title={title} onClose={onClose}>
+    <Dialog title={title} isLocked={isLocked} onClose={onClose}>
       <form onSubmit={submit}>
         {children}
         {nameToType === undefined ? null : (
@@ -84,13 +90,13 @@ export function ConfirmDialog(
             />
           </label>
         )}
-        {error === undefined ? null : <p role="alert">{error}</p>}
+        {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
         <div class="buttons">
-          <button type="button" onClick={onClose}>Cancel</button>
+          <button type="button" disabled={isLocked} onClick={onClose}>Cancel</button>
           <button
             type="submit"
             class={isDangerous ? "dangerous" : "primary"}
-            disabled={isBusy || (nameToType !== undefined && typed !== nameToType)}
+            disabled={isBusy || !isReady || (nameToType !== undefined && typed !== nameToType)}
           >
             {isBusy ? "Working…" : action}
           </button>

@@ -8,7 +8,13 @@ export function MessageList() {
       {useMessages().map(({ id, kind, text, times }) => (
         <li key={id} class={kind}>
           <span>{text}{times > 1 ? ` (${times} times)` : ""}</span>
-          <button type="button" class="bare" aria-label="Close message" onClick={() => closeMessage(id)}>
+          <button
+            type="button"
+            class="bare"
+            aria-label="Close message"
+            data-repeatable
+            onClick={() => closeMessage(id)}
+          >
             ×
           </button>
         </li>

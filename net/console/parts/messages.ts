@@ -38,6 +38,10 @@ export function closeMessage(id: number): void {
   set(messages.filter((message) => message.id !== id));
 }
 
+export function closeAllMessages(): void {
+  set([]);
+}
+
 /** Shows a success message, such as `Created database shop`. */
 export function report(text: string): void {
   const id = ++lastId;

@@ -49,6 +49,7 @@ export function Popover({ label, name, class: className = "", onOpen, children }
         aria-expanded={isOpen}
         aria-haspopup="dialog"
         title={name}
+        data-repeatable
         onClick={() => {
           if (!isOpen) onOpen?.();
           setIsOpen(!isOpen);

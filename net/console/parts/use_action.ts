@@ -1,37 +1,43 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { showError } from "./messages.ts";
 
-export interface Save {
-  readonly isSaving: boolean;
+export interface Action {
+  readonly isBusy: boolean;
   /** Why the last attempt failed. */
   readonly error: unknown;
-  /** Does nothing while a save is in progress. */
-  readonly start: (save: () => Promise<void>) => void;
+  /** Does nothing while an attempt is in progress. */
+  readonly start: (attempt: () => Promise<unknown>) => void;
 }
 
 /**
- * Runs one save at a time for a form. If the form is closed before a save fails, the error appears as a page message.
+ * Runs one attempt at a time. If an attempt fails after its component is gone, the error appears as a page
+ * message.
  *
- * @param attempt the start of that message, such as `Cannot save name`
- * @param onSaved is called only if the form is still open
+ * @param failure the start of that message, such as `Cannot save name`
+ * @param onDone is called after a success, if the component is still shown
  */
-export function useSave(attempt: string, onSaved: () => void): Save {
-  const [isSaving, setIsSaving] = useState(false);
+export function useAction(failure: string, onDone?: () => void): Action {
+  const [isBusy, setIsBusy] = useState(false);
   const [error, setError] = useState<unknown>();
-  const isOpen = useRef(true);
-  useEffect(() => () => void (isOpen.current = false), []);
-  const start: Save["start"] = async (save) => {
-    if (isSaving) return;
-    setIsSaving(true);
+  // A second event can arrive before the next render, so `isBusy` cannot be the guard.
+  const isStarted = useRef(false);
+  const isShown = useRef(true);
+  useLayoutEffect(() => () => void (isShown.current = false), []);
+  const start: Action["start"] = async (attempt) => {
+    if (isStarted.current) return;
+    isStarted.current = true;
+    setIsBusy(true);
     setError(undefined);
     try {
-      await save();
-      if (isOpen.current) onSaved();
+      await attempt();
+      if (isShown.current) onDone?.();
     } catch (thrown) {
-      if (!isOpen.current) return showError(attempt, thrown);
-      setError(thrown);
-      setIsSaving(false);
+      if (isShown.current) setError(thrown);
+      else showError(failure, thrown);
+    } finally {
+      isStarted.current = false;
+      setIsBusy(false);
     }
   };
-  return { isSaving, error, start };
+  return { isBusy, error, start };
 }

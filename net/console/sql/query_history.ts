@@ -1,4 +1,4 @@
-/** The query history, kept per cluster and database. It never leaves the browser. */
+/** The query history, kept per cluster and database. */
 
 export interface HistoryEntry {
   readonly sql: string;
@@ -19,27 +19,4 @@ export function withEntry(history: readonly HistoryEntry[], entry: HistoryEntry)
       return characters <= CHARACTERS_MAX;
     },
   );
-}
-
-/** A JSON value stored under one `localStorage` key. */
-export class Kept<T> {
-  constructor(readonly key: string, readonly otherwise: T) {}
-
-  read(): T {
-    try {
-      const text = localStorage.getItem(this.key);
-      return text === null ? this.otherwise : JSON.parse(text) as T;
-    } catch {
-      return this.otherwise;
-    }
-  }
-
-  /** Ignores errors, so that the page still works when storage is unavailable, as in a private window. */
-  write(value: T): void {
-    try {
-      localStorage.setItem(this.key, JSON.stringify(value));
-    } catch {
-      return;
-    }
-  }
 }

@@ -17,10 +17,14 @@ interface ResultViewProps {
 /** Shows the result of one statement. */
 export function ResultView({ outcome, database, asOf }: ResultViewProps) {
   const [isSaving, setIsSaving] = useState(false);
-  const { statement, columns, rows, hasMore, note, timeMs } = outcome;
+  const { statement, columns, rows, hasMore, isAlone, note, timeMs } = outcome;
   const count = hasMore
     ? `the first ${formatNumberOf(rows.length, "row")}`
     : formatNumberOf(rows.length, "row");
+  // A complete result is exported as shown. A truncated one needs the query to run again.
+  const subject = hasMore ? { sql: statement.text } : { columns, rows };
+  const canExport = columns.length > 0 && !isPlan(columns) &&
+    (!hasMore || (isAlone && statement.kind === "read"));
   const renderBox = ({ row, column }: GridPlace, anchor: Element, onClose: () => void) => (
     <CellBox
       key={`${row} ${column}`}
@@ -38,7 +42,7 @@ export function ResultView({ outcome, database, asOf }: ResultViewProps) {
         <code title={statement.text.slice(0, 2_000)}>{statement.text.slice(0, 200)}</code>
         {isPlan(columns) ? null : <span>{note ?? count}</span>}
         {timeMs === undefined ? null : <span class="quiet">{formatDuration(timeMs)}</span>}
-        {statement.kind === "read" && columns.length > 0 && !isPlan(columns)
+        {canExport
           ? (
             <button type="button" onClick={() => setIsSaving(true)}>
               {hasMore ? "Export all…" : "Export…"}
@@ -52,7 +56,7 @@ export function ResultView({ outcome, database, asOf }: ResultViewProps) {
             database={database}
             asOf={asOf}
             name="result"
-            subjects={[{ label: "All", subject: { sql: statement.text } }]}
+            subjects={[{ label: "All", subject }]}
             onClose={() => setIsSaving(false)}
           />
         )

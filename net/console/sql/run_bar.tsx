@@ -6,22 +6,35 @@ export type RunWhat = "current" | "all" | "plan";
 interface RunBarProps {
   readonly hasSeveral: boolean;
   readonly onRun: (what: RunWhat) => void;
-  /** Undefined when nothing is running. */
+  readonly isRunning: boolean;
+  /** Undefined when no request is in flight. */
   readonly elapsedMs: number | undefined;
   readonly onCancel: () => void;
   readonly children: ComponentChildren;
 }
 
-export function RunBar({ hasSeveral, onRun, elapsedMs, onCancel, children }: RunBarProps) {
+export function RunBar({ hasSeveral, onRun, isRunning, elapsedMs, onCancel, children }: RunBarProps) {
   return (
     <div class="run-bar" role="group" aria-label="SQL actions">
-      <button type="button" class="primary" title="Ctrl-Enter" onClick={() => onRun("current")}>
+      <button
+        type="button"
+        class="primary"
+        title="Ctrl-Enter"
+        disabled={isRunning}
+        onClick={() => onRun("current")}
+      >
         {hasSeveral ? "Run statement" : "Run"}
       </button>
       {hasSeveral
-        ? <button type="button" title="Ctrl-Shift-Enter" onClick={() => onRun("all")}>Run all</button>
+        ? (
+          <button type="button" title="Ctrl-Shift-Enter" disabled={isRunning} onClick={() => onRun("all")}>
+            Run all
+          </button>
+        )
         : null}
-      <button type="button" title="Show the query plan" onClick={() => onRun("plan")}>Plan</button>
+      <button type="button" title="Show the query plan" disabled={isRunning} onClick={() => onRun("plan")}>
+        Plan
+      </button>
       {elapsedMs === undefined ? null : <button type="button" onClick={onCancel}>Cancel</button>}
       <span class="quiet" role="status">
         {elapsedMs === undefined ? "" : `Running… ${formatDuration(elapsedMs)}`}

@@ -12,7 +12,7 @@ import {
   ScriptRunner,
 } from "../../client/scripts/script_runner.ts";
 import type { Attempt } from "../../client/scripts/script_sender.ts";
-import { ScriptFailure } from "../../client/scripts/script_statement.ts";
+import { isQuery, ScriptFailure } from "../../client/scripts/script_statement.ts";
 import { formatNumberOf } from "../parts/format.ts";
 import { type Confirm, sendConfirmed } from "./destructive.ts";
 import type { ScriptStatement } from "./script.ts";
@@ -28,16 +28,39 @@ export interface StatementOutcome {
   readonly rows: readonly SqlRowArray[];
   /** Whether the result was truncated at `RESULT_ROWS_MAX` rows. */
   readonly hasMore: boolean;
+  /** Whether the statement ran outside a transaction, so that it can be repeated without the others. */
+  readonly isAlone: boolean;
   /** A status message for a statement that returns no result set. */
   readonly note: string | undefined;
   readonly timeMs: number | undefined;
 }
 
+interface Stop {
+  readonly message: string;
+  /** The statement at which the script stopped. */
+  readonly statement: ScriptStatement;
+  /** The error's offset in that statement, if known. */
+  readonly offset?: number | undefined;
+  /** The writes whose outcome is unknown. */
+  readonly inDoubt?: readonly ScriptStatement[];
+}
+
+/** A script failed or was canceled. */
 export class ScriptError extends Error {
   override readonly name = "ScriptError";
-  /** @param position the error's offset in the script, if known */
-  constructor(message: string, readonly statement: ScriptStatement, readonly position: number | undefined) {
+  readonly statement: ScriptStatement;
+  readonly offset: number | undefined;
+  readonly inDoubt: readonly ScriptStatement[];
+
+  /** @param committed the writes that committed before the script stopped */
+  constructor(
+    { message, statement, offset, inDoubt = [] }: Stop,
+    readonly committed: readonly ScriptStatement[],
+  ) {
     super(message);
+    this.statement = statement;
+    this.offset = offset;
+    this.inDoubt = inDoubt;
   }
 }
 
@@ -51,6 +74,12 @@ interface ScriptOptions {
 
 /** The timeout is generous because the user can cancel the statement. */
 const TIMEOUT_MS = 600_000;
+/** A canceled script waits this long for a write in flight, because aborting it leaves its outcome unknown. */
+const CANCEL_GRACE_MS = 2_000;
+
+export function mayWrite({ text }: ScriptStatement): boolean {
+  return !isQuery({ sql: text });
+}
 
 /** Yields each statement's outcome as soon as it is available. Throws `ScriptError` at the first failure. */
 export async function* runScript(
@@ -59,17 +88,25 @@ export async function* runScript(
 ): AsyncGenerator<StatementOutcome> {
   const outcomes: StatementOutcome[] = [];
   let current = statements[0]!;
+  let opening = current;
   let latest: StatementOutcome | undefined;
+  const committed: ScriptStatement[] = [];
+  const late = delayed(signal, CANCEL_GRACE_MS);
   const runner = new ScriptRunner<ScriptStatement>(connection, SCRIPT_RULES.console, {
-    send: (attempt, sent, isAlone) => send(attempt, sent, isAlone, confirm),
+    send: async (attempt, sent, isAlone) => {
+      const writes = sent.filter(mayWrite);
+      const response = await send(cancelable(attempt, signal, writes.length > 0), sent, isAlone, confirm);
+      for (const write of writes) committed.push(write);
+      return response;
+    },
     onResult: (statement, result) => {
       latest = toOutcome(statement, result);
       if (result.columns.length > 0) outcomes.push(latest);
     },
-    onCommit: ({ count, changes, last, timeMs, warnings = [] }) => {
+    onCommit: ({ count, changes, last, timeMs, isAlone, warnings = [] }) => {
       if (count === 1 && last === current) {
         if (outcomes.at(-1) === latest) outcomes.pop();
-        outcomes.push({ ...latest!, timeMs });
+        outcomes.push({ ...latest!, timeMs, isAlone });
       } else {
         const note = `${formatNumberOf(count, "statement")} committed, ${
           formatNumberOf(changes, "row")
@@ -83,9 +120,11 @@ export async function* runScript(
   if (asOf !== undefined) runner.view = { asOf };
   try {
     for (current of statements) {
+      signal.throwIfAborted();
+      if (!runner.isInTransaction) opening = current;
       const note = await runner.run(
         current,
-        { signal },
+        { signal: late },
         statements.length === 1 && createsTemporary(current.text),
       );
       if (note !== undefined && !runner.isInTransaction) {
@@ -95,17 +134,38 @@ export async function* runScript(
       }
       yield* outcomes.splice(0);
     }
-    await runner.finish({ signal });
+    await runner.finish({ signal: late });
     yield* outcomes;
   } catch (error) {
-    throw toScriptError(error, current);
+    throw new ScriptError(
+      toStop(error, error instanceof MissingCommit ? opening : current, signal),
+      committed,
+    );
   } finally {
     await runner.close();
   }
 }
 
+function delayed(signal: AbortSignal, delayMs: number): AbortSignal {
+  const late = new AbortController();
+  signal.addEventListener("abort", () => setTimeout(() => late.abort(), delayMs));
+  return late.signal;
+}
+
+/** Sends no request after `signal` aborts, and immediately aborts a request that cannot commit anything. */
+function cancelable(attempt: Attempt, signal: AbortSignal, hasWrites: boolean): Attempt {
+  return async (checks, rewrite) => {
+    signal.throwIfAborted();
+    if (hasWrites && !checks.dryRun) return await attempt(checks, rewrite);
+    return await attempt({ ...checks, signal }, rewrite).catch((error) => {
+      signal.throwIfAborted();
+      throw error;
+    });
+  };
+}
+
 function noted(statement: ScriptStatement, note: string): StatementOutcome {
-  return { statement, columns: [], rows: [], hasMore: false, note, timeMs: undefined };
+  return { statement, columns: [], rows: [], hasMore: false, isAlone: false, note, timeMs: undefined };
 }
 
 async function send(
@@ -136,6 +196,7 @@ function toOutcome(
     columns: withoutNumbers(columns),
     rows: rows.slice(0, RESULT_ROWS_MAX),
     hasMore: rows.length > RESULT_ROWS_MAX,
+    isAlone: false,
     note: columns.length > 0 ? undefined : describeChanges(statement, changes),
     timeMs: undefined,
   };
@@ -146,25 +207,31 @@ function describeChanges({ keyword }: ScriptStatement, changes: number): string 
   return changesRows ? `${formatNumberOf(changes, "row")} changed` : "Done";
 }
 
-function toScriptError(thrown: unknown, current: ScriptStatement): unknown {
+function toStop(thrown: unknown, current: ScriptStatement, signal: AbortSignal): Stop {
   if (thrown instanceof MissingCommit) {
-    const message = "Nothing was changed: BEGIN and COMMIT must run together. Select both, or click Run all";
-    return new ScriptError(message, current, undefined);
+    const message = "The transaction did not run, because BEGIN and COMMIT must run together. " +
+      "Select both, or click Run all";
+    return { message, statement: current };
   }
-  if (!(thrown instanceof ScriptFailure)) {
-    const advice = thrown instanceof ReadsPast ? "; click Back to now first" : "";
-    return new ScriptError(messageOf(thrown) + advice, current, current.start);
+  const failure = thrown instanceof ScriptFailure ? thrown as ScriptFailure<ScriptStatement> : undefined;
+  const cause = failure === undefined ? thrown : failure.cause;
+  const statement = failure?.statement ?? current;
+  const sent = failure?.statements ?? [current];
+  const isCanceled = signal.aborted && (cause === signal.reason || isWalraftError(cause, "cancelled"));
+  const message = isCanceled ? "Canceled" : messageOf(cause);
+  if (!isWalraftError(cause)) {
+    return {
+      message: cause instanceof ReadsPast ? `${message}; click Back to now first` : message,
+      statement,
+    };
   }
-  const { cause, statement = current, statements } = thrown as ScriptFailure<ScriptStatement>;
-  if (!isWalraftError(cause)) return cause;
-  const isRolledBack = statements[0] !== current && !cause.mayHaveCommitted;
+  if (cause.mayHaveCommitted) return { message, statement, inDoubt: sent.filter(mayWrite) };
   const { offset } = cause.details;
-  const position = typeof offset === "number" ? statement.start + offset : undefined;
-  return new ScriptError(
-    (isRolledBack ? "The transaction was rolled back. " : "") + cause.message,
+  return {
+    message: sent[0] === current ? message : `The transaction was rolled back. ${message}`,
     statement,
-    position,
-  );
+    offset: typeof offset === "number" ? offset : undefined,
+  };
 }
 
 /** Removes the suffixes that SQLite adds to duplicate column names in a subquery, as in `id:1`. */

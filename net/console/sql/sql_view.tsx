@@ -26,21 +26,24 @@ export function SqlView(props: ViewProps) {
 }
 
 function SqlWorkspace(
-  { client, database: name = "main", asOf, place }: ViewProps & { readonly place: string },
+  { client, database: name, asOf, place, onDatabasesChanged }: ViewProps & { readonly place: string },
 ) {
-  const database = useMemo(() => client.database(name), [client, name]);
+  const database = useMemo(() => client.database(name ?? "main"), [client, name ?? "main"]);
   const { text, setText, history, remember, clearHistory } = useSavedScripts(place);
   const names = useLoaded((signal) => readNames(readerOf(database, asOf, signal)), [database, asOf]);
-  const run = useScriptRun(database, asOf);
+  const run = useScriptRun(database, asOf, () => {
+    names.reload();
+    if (name === undefined) onDatabasesChanged();
+  });
   const editor = useRef<EditorView>(null);
 
   const start = (what: RunWhat) => {
     const selection = editor.current?.state.selection.main ?? { from: 0, to: 0 };
     const statements = what === "all" ? statementsIn(text) : selectedStatements(text, selection);
     const [first, last] = [statements[0], statements.at(-1)];
-    if (first === undefined || last === undefined) return;
+    if (first === undefined || last === undefined || run.isRunning) return;
     remember(text.slice(first.start, last.start + last.text.length));
-    void run.start(statements, what === "plan").then(names.reload);
+    run.start(text, statements, what === "plan");
   };
   const replaceText = (next: string) => {
     const view = editor.current;
@@ -53,6 +56,7 @@ function SqlWorkspace(
       <RunBar
         hasSeveral={hasSeveral(text)}
         onRun={start}
+        isRunning={run.isRunning}
         elapsedMs={run.isRunning && run.pending === undefined ? run.elapsedMs : undefined}
         onCancel={run.cancel}
       >

@@ -1,10 +1,12 @@
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { messageOf } from "../../../core/base/thrown.ts";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { ScriptConnection } from "../../client/scripts/script_runner.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
+import { report, showError } from "../parts/messages.ts";
+import { useAction } from "../parts/use_action.ts";
 import type { Confirm } from "./destructive.ts";
 import type { PendingConfirmation } from "./destructive_dialog.tsx";
-import { runScript, ScriptError, type StatementOutcome } from "./run_script.ts";
+import { describeInterruption } from "./interruption.ts";
+import { mayWrite, runScript, ScriptError, type StatementOutcome } from "./run_script.ts";
 import type { ScriptStatement } from "./script.ts";
 import type { TextMark } from "./sql_editor.tsx";
 
@@ -25,54 +27,72 @@ function withOutcome(run: ScriptRun, outcome: StatementOutcome): ScriptRun {
   return { ...run, outcomes: [...run.outcomes, outcome] };
 }
 
-/** Runs scripts and holds the state of the current or most recent run. */
-export function useScriptRun(database: Database, asOf: AsOf | undefined) {
+/**
+ * Runs one script at a time, and holds the state of the current or most recent run. Leaving the view cancels
+ * the script, and a page message then reports what it committed.
+ */
+export function useScriptRun(database: Database, asOf: AsOf | undefined, onEnd: () => void) {
   const [run, setRun] = useState<ScriptRun>({ ...NOTHING, id: 0 });
-  const [isRunning, setIsRunning] = useState(false);
+  const action = useAction("Cannot run the script");
   const abort = useRef<AbortController | undefined>(undefined);
+  const hasLeft = useRef(false);
   const [pending, setPending] = useState<PendingConfirmation>();
-  const elapsedMs = useElapsed(isRunning && pending === undefined);
+  const elapsedMs = useElapsed(action.isBusy && pending === undefined);
   const connection = useMemo(() => new ScriptConnection(database), [database]);
-  useEffect(() => () => abort.current?.abort(), []);
-
-  const start = async (statements: readonly ScriptStatement[], asPlan: boolean): Promise<void> => {
+  useLayoutEffect(() => () => {
+    hasLeft.current = true;
     abort.current?.abort();
-    const mine = abort.current = new AbortController();
-    const change = (next: (before: ScriptRun) => ScriptRun) => {
-      if (abort.current === mine) setRun(next);
-    };
+  }, []);
+
+  const execute = async (
+    text: string,
+    chosen: readonly ScriptStatement[],
+    asPlan: boolean,
+  ): Promise<void> => {
+    const { signal } = abort.current = new AbortController();
     const confirm: Confirm = async (request) => {
-      mine.signal.throwIfAborted();
+      signal.throwIfAborted();
       const isConfirmed = await new Promise<boolean>((respond) => {
-        mine.signal.addEventListener("abort", () => respond(false));
+        signal.addEventListener("abort", () => respond(false));
         setPending({ ...request, respond });
       });
       setPending(undefined);
       if (isConfirmed) return;
-      const subject = request.isTransaction ? "transaction" : "statement";
-      const others = statements.length > 1 ? " The script stopped there." : "";
-      throw new Error(`Canceled: the ${subject} did not run.${others}`);
+      throw new Error(`Canceled: the ${request.isTransaction ? "transaction" : "statement"} did not run`);
     };
-    change(({ id }) => ({ ...NOTHING, id: id + 1 }));
-    setIsRunning(true);
+    const statements = asPlan ? chosen.map(toPlan) : chosen;
+    const hasWrites = statements.some(mayWrite);
+    // A page that is closed or reloaded cannot report what committed, so the browser asks first.
+    const askBeforeUnload = (event: Event) => event.preventDefault();
+    if (hasWrites) addEventListener("beforeunload", askBeforeUnload);
+    setRun(({ id }) => ({ ...NOTHING, id: id + 1 }));
     try {
-      const script = asPlan ? statements.map(toPlan) : statements;
-      for await (
-        const outcome of runScript(script, { connection, asOf, signal: mine.signal, confirm })
-      ) {
-        change((before) => withOutcome(before, outcome));
+      for await (const outcome of runScript(statements, { connection, asOf, signal, confirm })) {
+        setRun((before) => withOutcome(before, outcome));
       }
+      if (hasLeft.current && hasWrites) report(`The script on ${database.name} finished`);
     } catch (error) {
-      const message = mine.signal.aborted ? "Canceled" : messageOf(error);
-      const position = error instanceof ScriptError ? error.position : undefined;
-      const shift = asPlan ? PLAN.length : 0;
-      const mark = position === undefined ? undefined : { position: position - shift, message };
-      change((before) => ({ ...before, error: message, mark }));
+      if (!(error instanceof ScriptError)) throw error;
+      const description = describeInterruption(error, text, statements.length > 1);
+      if (hasLeft.current && hasWrites) {
+        showError(`You left a running script on ${database.name}`, description);
+      }
+      const offset = Math.max(0, (error.offset ?? 0) - (asPlan ? PLAN.length : 0));
+      const mark = { position: error.statement.start + offset, message: error.message };
+      setRun((before) => ({ ...before, error: description, mark }));
     } finally {
-      if (abort.current === mine) setIsRunning(false);
+      removeEventListener("beforeunload", askBeforeUnload);
+      onEnd();
     }
   };
-  return { ...run, isRunning, elapsedMs, pending, start, cancel: () => abort.current?.abort() };
+  return {
+    ...run,
+    isRunning: action.isBusy,
+    elapsedMs,
+    pending,
+    start: (...script: Parameters<typeof execute>) => action.start(() => execute(...script)),
+    cancel: () => abort.current?.abort(),
+  };
 }
 
 const PLAN = "EXPLAIN QUERY PLAN ";

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { AsOf, Database, RollbackTarget } from "../../client/mod.ts";
 import { PartWarning } from "../mounts/mount_notes.tsx";
 import { useMount } from "../mounts/use_mount.ts";
+import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report, showError } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
@@ -33,6 +34,7 @@ export function RollbackDialog(
 ) {
   const [keepAs, setKeepAs] = useState(proposed);
   const rollBack = async () => {
+    requireDatabaseName(keepAs);
     const done = await database.rollback({ ...target, keepAs });
     reportWarnings(done);
     report(`Rolled back ${database.name} to ${becomes}`);

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
+import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
 import { TextField } from "../parts/text_field.tsx";
@@ -19,6 +20,7 @@ interface BranchDialogProps {
 export function BranchDialog({ database, asOf, when, proposed, onMade, onClose }: BranchDialogProps) {
   const [name, setName] = useState(proposed);
   const branch = async () => {
+    requireDatabaseName(name);
     reportWarnings(await database.branch(name, asOf === undefined ? {} : { asOf }));
     report(`Created ${name}, a branch of ${database.name}`);
     onMade();

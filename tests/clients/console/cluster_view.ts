@@ -153,11 +153,16 @@ Deno.test({
       await page.click("Back to now");
       await page.click("Upload a SQLite file");
       await page.choose(path, "dialog");
+      await page.page.waitForFunction(`document.querySelector("dialog input[spellcheck]").value === "shop-2"`);
+      await page.fill("Database name", "shop", "dialog");
       await page.see("All of its data will be replaced");
       await page.fill("Type shop to confirm", "shop", "dialog");
       await page.click("Replace database", "dialog");
       await page.see("Replaced database shop from shop.db");
       deepEqual((await database.query("SELECT name FROM item")).rows, [{ name: "old" }]);
+      const [, copy = ""] = /kept as database (shop-undone-[\d-]+)/.exec(await page.text()) ?? [];
+      await database.rollback({ to: copy });
+      deepEqual((await database.query("SELECT name FROM item")).rows, [{ name: "new" }]);
       deepEqual(page.faults, []);
     } finally {
       await Deno.remove(directory, { recursive: true });

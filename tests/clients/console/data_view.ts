@@ -1,11 +1,9 @@
 /** Browser tests for the console's Data view. */
 import { deepEqual, equal, match } from "node:assert/strict";
 import { connect } from "../../../net/client/mod.ts";
-import { eventually } from "../../cluster/process_cluster.ts";
 import { type ConsolePage, hasBrowser } from "../console_browser.ts";
 import { sharedBrowser, sharedNode } from "./fixtures.ts";
-
-const GRID = "[role=grid]";
+import { GRID, openCell, readSaved } from "./page_actions.ts";
 
 /** Returns the displayed values of one grid column. */
 async function rowsOf(page: ConsolePage, column: number): Promise<string[]> {
@@ -19,20 +17,9 @@ async function rowsOf(page: ConsolePage, column: number): Promise<string[]> {
   );
 }
 
-async function openCell(page: ConsolePage, text: string): Promise<void> {
-  await page.click(text, `${GRID} tbody`);
-  await page.page.keyboard.press("Enter");
-}
-
 async function showAllTables(page: ConsolePage): Promise<void> {
   await page.click("‹ All tables");
   await page.see("New table from a file");
-}
-
-/** Waits for a download, which the browser writes asynchronously, and returns its text. */
-async function readSaved(path: string): Promise<string> {
-  await eventually("the download has finished", async () => (await Deno.stat(path)).size > 0);
-  return await Deno.readTextFile(path);
 }
 
 Deno.test({

@@ -2,31 +2,9 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { connect } from "../../../net/client/mod.ts";
 import { eventually } from "../../cluster/process_cluster.ts";
-import { type ConsolePage, hasBrowser } from "../console_browser.ts";
+import { hasBrowser } from "../console_browser.ts";
+import { pressWithControl, write } from "./page_actions.ts";
 import { sharedBrowser, sharedNode } from "./fixtures.ts";
-
-/** Replaces the editor's text by pasting. */
-async function write(page: ConsolePage, sql: string): Promise<void> {
-  const editor = await page.page.waitForSelector(".cm-content");
-  await editor!.click();
-  await page.page.keyboard.down("Control");
-  await page.page.keyboard.press("a");
-  await page.page.keyboard.up("Control");
-  await page.page.evaluate(
-    `{
-      const clipboardData = new DataTransfer();
-      clipboardData.setData("text/plain", ${JSON.stringify(sql)});
-      const event = new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true });
-      document.querySelector(".cm-content").dispatchEvent(event);
-    }`,
-  );
-}
-
-async function pressWithControl(page: ConsolePage, key: "Enter"): Promise<void> {
-  await page.page.keyboard.down("Control");
-  await page.page.keyboard.press(key);
-  await page.page.keyboard.up("Control");
-}
 
 Deno.test({
   name: "the console runs SQL",
@@ -168,10 +146,10 @@ Deno.test({
     await write(page, "CREATE TABLE first (a)");
     await pressWithControl(page, "Enter");
     await page.see("Done");
-    // Opening the picker reloads the database list.
-    await page.click("Database none");
     await page.see("As of");
     await page.see("Done");
+    await page.click("Data", "nav");
+    await page.see(/1 table\s+first/);
     deepEqual(page.faults, []);
   },
 });

@@ -1,4 +1,5 @@
 import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { connect } from "../../net/client/mod.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { packet, PacketClient } from "../mysql/packet_client.ts";
 import { eventually, type JsonResponse, ProcessCluster } from "./process_cluster.ts";
@@ -42,6 +43,10 @@ Deno.test("under --memory, a request or result that does not fit gets an error t
   const slow = [await stall(), await stall()];
   assertRejected(await node.query(sql), "queue_full");
   equal((await node.execute("INSERT INTO t VALUES (1)")).status, 200);
+  const quiet = connect(node.url).database("quiet");
+  await quiet.execute("CREATE TABLE t (a)");
+  equal((await quiet.query(sql)).rows.length, 27);
+  quiet.close();
   for (const socket of slow) socket.close();
   await eventually("the result fits", async () => (await node.query(sql)).status === 200);
 });

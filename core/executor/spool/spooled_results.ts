@@ -4,7 +4,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock, Disk } from "../../base/ports.ts";
-import { isWithinFairShare } from "../../base/resources/fair_share.ts";
+import { countOwn, type Holder, isWithinFairShare } from "../../base/resources/fair_share.ts";
 import type { Database, View } from "../../pages/database.ts";
 import { type EncodedFields, KEEPALIVE_PART, type Spooling } from "../../sql/values.ts";
 import type { PartReceiver, PoolQuery } from "../pool/job.ts";
@@ -42,7 +42,7 @@ export class SpooledResults {
   readonly #deps: SpooledResultsDeps;
   readonly #spools = new Map<number, Spool>();
   /** The files from `openFile`. Closed ones are removed when the capacity is checked. */
-  #lent: { readonly file: SpoolFile; readonly tokenId: string | undefined }[] = [];
+  #lent: (Holder & { readonly file: SpoolFile })[] = [];
   #lastId: number;
   #fileCount = 0;
 
@@ -64,7 +64,7 @@ export class SpooledResults {
     const { clock, nodeId, read } = this.#deps;
     const { database } = view;
     const { signal, tokenId } = query;
-    this.#requireCapacity(tokenId);
+    this.#requireCapacity({ database: database.name, tokenId });
     const id = ++this.#lastId;
     const spool: Spool = { database, tokenId, onProgress, file: undefined, nextPart: 0, usedMs: Infinity };
     this.#spools.set(id, spool);
@@ -116,24 +116,27 @@ export class SpooledResults {
    * Returns an empty file, which counts as a result until the caller closes it.
    * @throws NodeError `queue_full`, `disk_full`
    */
-  openFile(tokenId: string | undefined): SpoolFile {
-    this.#requireCapacity(tokenId);
+  openFile(holder: Holder): SpoolFile {
+    this.#requireCapacity(holder);
     const file = new SpoolFile(this.#deps.disk, ++this.#fileCount);
-    this.#lent.push({ file, tokenId });
+    this.#lent.push({ ...holder, file });
     return file;
   }
 
-  #requireCapacity(tokenId: string | undefined): void {
+  #requireCapacity(holder: Holder): void {
     this.#lent = this.#lent.filter(({ file }) => !file.isClosed);
-    const all = [...this.#spools.values(), ...this.#lent];
+    const spools = this.#spools.values().map(({ database, tokenId }) => ({
+      database: database.name,
+      tokenId,
+    }));
+    const all = [...spools, ...this.#lent];
     const size = all.length;
     const value = LIMITS.spooledResultsMax;
-    const own = all.filter((spool) => tokenId !== undefined && spool.tokenId === tokenId);
-    if (isWithinFairShare(value, size, own.length)) return;
+    if (isWithinFairShare(value, size, countOwn(all, holder))) return;
     throw new NodeError(
       "queue_full",
       `Cannot return a large result: ${size} others are in progress on node ${this.#deps.nodeId}, which allows ` +
-        `${value}, and half as many for one token; try again later, or add a LIMIT`,
+        `${value}, and half as many for one token in one database; try again later, or add a LIMIT`,
       { limit: { name: "spooledResultsMax", value } },
     );
   }

@@ -104,8 +104,8 @@ Deno.test("spooled results are limited per node and token, and expire unless the
   const fixture = new Fixture();
   const run = (tokenId?: string): Promise<number> => fixture.run(parts([1], [2]), tokenId);
   let id = 0;
-  for (const tokenId of ["greedy", undefined]) {
-    for (let count = 0; count < LIMITS.spooledResultsMax / 2; count++) id = await run(tokenId);
+  for (const [tokenId, countMax] of [["greedy", LIMITS.spooledResultsMax / 2], [undefined, 6]] as const) {
+    for (let count = 0; count < countMax; count++) id = await run(tokenId);
     await rejects(run(tokenId), { code: "queue_full" });
   }
   fixture.nowMs = LIMITS.spoolIdleMsMax;
@@ -120,13 +120,30 @@ Deno.test("spooled results are limited per node and token, and expire unless the
 Deno.test("lent files share the limits of results until they are closed", async () => {
   const fixture = new Fixture();
   const { spools } = fixture;
-  const files = Array.from({ length: LIMITS.spooledResultsMax / 2 }, () => spools.openFile("greedy"));
-  throws(() => spools.openFile("greedy"), { code: "queue_full" });
+  const files = Array.from(
+    { length: LIMITS.spooledResultsMax / 2 },
+    () => spools.openFile({ database: fixture.database.name, tokenId: "greedy" }),
+  );
+  throws(() => spools.openFile({ database: fixture.database.name, tokenId: "greedy" }), {
+    code: "queue_full",
+  });
   await rejects(fixture.run(parts([1]), "greedy"), { code: "queue_full" });
   spools.close(await fixture.run(parts([1]), "modest"));
   files[0]!.close();
   await fixture.run(parts([1]), "greedy");
-  throws(() => spools.openFile("greedy"), { code: "queue_full" });
+  throws(() => spools.openFile({ database: fixture.database.name, tokenId: "greedy" }), {
+    code: "queue_full",
+  });
+});
+
+Deno.test("one database cannot take the places of another, whichever tokens they use", () => {
+  for (const tokenOf of [() => undefined, () => "backend", (count: number) => `user ${count}`]) {
+    const { spools } = new Fixture();
+    throws(() => {
+      for (let count = 0;; count++) spools.openFile({ database: "busy", tokenId: tokenOf(count) });
+    }, { code: "queue_full" });
+    for (let count = 0; count < 3; count++) spools.openFile({ database: "quiet", tokenId: tokenOf(0) });
+  }
 });
 
 Deno.test("queries that fail or have no parts leave their capacity free", async () => {

@@ -13,6 +13,7 @@ import { hexDigestOf } from "../../codec/page_digest.ts";
 import type { Quarantine } from "../../executor/scheduling/quarantine.ts";
 import type { LiveListener, LiveRequest } from "../../service/live.ts";
 import { statementSize } from "../../sql/statement_size.ts";
+import { SharedBudget } from "../../base/resources/shared_budget.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import { CpuShare } from "./cpu_share.ts";
 import { LiveMemory } from "./dependencies.ts";
@@ -50,6 +51,8 @@ export class LiveQueries {
   /** The size of each client's SQL, parameters and claims. */
   readonly #clientBytes = new Map<string, number>();
   readonly budget: ByteBudget;
+  /** The part of `budget` that cannot be freed: the entries that have subscribers. */
+  readonly #inUse: SharedBudget;
   readonly totals: LiveTotals = { runs: 0, updates: 0, cpuMs: 0 };
   subscriptionCount = 0;
   entryCount = 0;
@@ -57,6 +60,7 @@ export class LiveQueries {
   constructor(deps: LiveQueriesDeps) {
     const share = new CpuShare(deps.readerCount * LIMITS.liveCpuPercentMax / 100);
     this.budget = byteBudget(bufferLimits(deps.memory), "liveQueriesBytesMax");
+    this.#inUse = new SharedBudget(this.budget);
     this.#deps = { ...deps, share, liveMemory: new LiveMemory(this.budget), totals: this.totals };
   }
 
@@ -156,7 +160,8 @@ export class LiveQueries {
     const query = { sql, parameters, caller, format, rowShape, timeoutMs };
     const bytes = toBytes(query);
     const key = hexDigestOf(bytes);
-    if (this.#databases.get(name)?.entries.has(key) !== true) this.#requireSpace(entryBytes(bytes.length));
+    const size = entryBytes(bytes.length);
+    if (this.#databases.get(name)?.entries.has(key) !== true) this.#requireSpace(name, size);
     const database = this.#databases.get(name) ?? this.#open(name);
     let entry = database.entries.get(key);
     if (entry === undefined) {
@@ -166,7 +171,9 @@ export class LiveQueries {
       if (!quarantine.isEmpty && quarantine.has({ database: name, statements: [query] })) entry.lane = "long";
     }
     this.#unused.delete(entry);
+    if (entry.useCount++ === 0) this.#inUse.add(name, size);
     releases.push(() => {
+      if (--entry.useCount === 0) this.#inUse.add(name, -size);
       entry.subscribers.delete(subscriber);
       entry.newSubscribers.delete(subscriber);
       if (entry.subscribers.size > 0) return;
@@ -181,13 +188,14 @@ export class LiveQueries {
     return database;
   }
 
-  #requireSpace(bytes: number): void {
+  #requireSpace(name: string, bytes: number): void {
     const { budget } = this;
     this.#removeUnused(Infinity, budget.bytesMax - bytes);
-    if (this.#deps.liveMemory.makeSpace(bytes)) return;
+    if (this.#inUse.allows(name, bytes) && this.#deps.liveMemory.makeSpace(bytes)) return;
     throw new NodeError(
       "queue_full",
-      `Cannot subscribe: live queries on this node have reached their limit of ${budget.bytesMax} bytes; ` +
+      `Cannot subscribe: live queries on this node have reached their limit of ${budget.bytesMax} bytes, ` +
+        `or the share of ${name}; ` +
         `close other subscriptions, use another node${orRaiseMemory(budget)}`,
       { limit: { name: "live_queries_bytes", value: budget.bytesMax } },
     );

@@ -35,7 +35,7 @@ export class Backups {
   open(database: string, view: PageView, tokenId: string | undefined): Omit<Backup, "index"> {
     const { clock, nodeId, spools } = this.#deps;
     const id = `${nodeId}-${++this.#lastNumber}`;
-    const stream = new BackupStream(view, clock, () => spools.openFile(tokenId));
+    const stream = new BackupStream(view, clock, () => spools.openFile({ database, tokenId }));
     if (view instanceof FileView) {
       view.beforeExpiry(() => stream.startCopy());
       this.#expirable.add(stream);

@@ -1,8 +1,9 @@
 import { setImmediate } from "node:timers";
 import { assert } from "../../../core/base/assert.ts";
-import { type ByteBudget, requestRejection } from "../../../core/base/resources/buffer_limits.ts";
+import { requestRejection } from "../../../core/base/resources/buffer_limits.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import type { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import { BegunStream, type ByteStream, closeSocket } from "./byte_stream.ts";
 import { Deadline } from "./deadline.ts";
 import type { ServerTls } from "./server_tls.ts";
@@ -56,7 +57,8 @@ const LINGER_MS_MAX = 2_000;
 export class MessageStream<T> {
   #stream: ByteStream;
   readonly #limits: MessageStreamLimits;
-  #budget: ByteBudget;
+  #budget: SharedBudget;
+  #database: string | undefined;
   readonly #reader: MessageReader<T>;
   readonly #chunk = new Uint8Array(LIMITS.connectionBufferBytes);
   /** The bytes that this connection has charged to the budget. */
@@ -75,7 +77,7 @@ export class MessageStream<T> {
   constructor(
     stream: ByteStream,
     limits: MessageStreamLimits,
-    budget: ByteBudget,
+    budget: SharedBudget,
     reader: MessageReader<T>,
   ) {
     this.#stream = stream;
@@ -137,7 +139,7 @@ export class MessageStream<T> {
   release(bytes: number): void {
     const released = Math.min(bytes, this.#held);
     this.#held -= released;
-    this.#budget.bytes -= released;
+    this.#budget.add(this.#database, -released);
   }
 
   /**
@@ -153,11 +155,13 @@ export class MessageStream<T> {
     return new Promise((resolve) => void setImmediate(resolve));
   }
 
-  /** Charges this connection's bytes to a different budget from now on. */
-  moveTo(budget: ByteBudget): void {
-    this.#budget.bytes -= this.#held;
+  /** Charges this connection's bytes to a different budget or database from now on. */
+  moveTo(budget: SharedBudget, database: string): void {
+    if (budget === this.#budget && database === this.#database) return;
+    this.#budget.add(this.#database, -this.#held);
     this.#budget = budget;
-    budget.bytes += this.#held;
+    this.#database = database;
+    budget.add(database, this.#held);
   }
 
   /**
@@ -217,8 +221,8 @@ export class MessageStream<T> {
       return false;
     }
     this.#held += count;
-    this.#budget.bytes += count;
-    if (this.#held > LIMITS.connectionBufferBytes && this.#budget.bytes > this.#budget.bytesMax) {
+    this.#budget.add(this.#database, count);
+    if (this.#held > LIMITS.connectionBufferBytes && !this.#budget.allows(this.#database, 0, this.#held)) {
       throw new MessageError(requestRejection(this.#budget, this.#held).message);
     }
     this.#reader.push(this.#chunk, count);

@@ -1,5 +1,6 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import type { ByteStream } from "./byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "./message_stream.ts";
 
@@ -36,7 +37,8 @@ const client: ByteStream = {
 };
 
 Deno.test("MessageStream rejects only messages larger than the connection buffer when the shared budget is full", async () => {
-  const budget = { bytes: 100_000, bytesMax: 100_000 };
+  const budget = new SharedBudget({ bytesMax: 100_000 });
+  budget.bytes = 100_000;
   const stream = new MessageStream(
     client,
     STREAM_LIMITS,
@@ -58,7 +60,12 @@ Deno.test("MessageStream rejects only messages larger than the connection buffer
 Deno.test("MessageStream has one read in flight, also while it discards the rest of the input", async () => {
   const reads: ((count: number | null) => void)[] = [];
   const socket = { ...client, read: () => new Promise<number | null>((done) => reads.push(done)) };
-  const stream = new MessageStream(socket, STREAM_LIMITS, { bytes: 0, bytesMax: 100 }, new Lengths(10));
+  const stream = new MessageStream(
+    socket,
+    STREAM_LIMITS,
+    new SharedBudget({ bytesMax: 100 }),
+    new Lengths(10),
+  );
   const next = stream.next();
   await rejects(stream.next(), /overlaps/);
   const closed = stream.linger();

@@ -1,4 +1,4 @@
-import type { ByteBudget } from "../../../core/base/resources/buffer_limits.ts";
+import { NO_DATABASE, type SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
@@ -10,9 +10,9 @@ import { type MessageStream, SendError } from "./message_stream.ts";
 export interface ServedMessagesDeps {
   /** The memory that the node holds on behalf of clients. See `ClientMemory`. */
   readonly memory: {
-    readonly requests: ByteBudget;
+    readonly requests: SharedBudget;
     /** Responses that clients have not read yet. */
-    readonly responses: { bytes: number; refusal(): NodeError | undefined };
+    readonly responses: SharedBudget & { refusal(database: string): NodeError | undefined };
   };
   /** Reports an internal error. The client receives no details. */
   onFailure(error: unknown): void;
@@ -71,6 +71,11 @@ export abstract class ServedMessages<T> implements ServedConnection {
     return false;
   }
 
+  /** The database whose share of the memory budgets the connection uses. */
+  protected get database(): string {
+    return NO_DATABASE;
+  }
+
   /** Whether a message cancels the previous request. */
   protected isInterrupt(_message: T): boolean {
     return false;
@@ -126,6 +131,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
       }
       this.#interruption = undefined;
       stream.release(this.sizeOf(message));
+      if (this.#isAdmitted) stream.moveTo(this.#deps.memory.requests, this.database);
       if (this.#mustClose) return;
       if (!continues) return await stream.linger();
       next = interruption.next;
@@ -141,7 +147,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
    */
   protected admit(): void {
     this.#isAdmitted = true;
-    this.stream.moveTo(this.#deps.memory.requests);
+    this.stream.moveTo(this.#deps.memory.requests, this.database);
   }
 
   get isEvictable(): boolean {
@@ -153,7 +159,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
    * too much memory.
    */
   protected requireFreeSpace(): void {
-    const rejection = this.#deps.memory.responses.refusal();
+    const rejection = this.#deps.memory.responses.refusal(this.database);
     if (rejection !== undefined) throw rejection;
   }
 
@@ -170,13 +176,14 @@ export abstract class ServedMessages<T> implements ServedConnection {
     timeoutMs?: Milliseconds,
   ): Promise<void> {
     const { responses } = this.#deps.memory;
-    responses.bytes += length;
+    const { database } = this;
+    responses.add(database, length);
     // Let the other messages of this turn run first, because consecutive socket writes cost less.
     await Promise.resolve();
     try {
       for (const chunk of chunks) await this.stream.write(chunk, timeoutMs);
     } finally {
-      responses.bytes -= length;
+      responses.add(database, -length);
     }
   }
 

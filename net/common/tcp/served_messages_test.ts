@@ -6,6 +6,7 @@ import type { ByteStream } from "./byte_stream.ts";
 import { type MessageReader, MessageStream, STREAM_LIMITS } from "./message_stream.ts";
 import { ServedMessages } from "./served_messages.ts";
 import { until } from "../../../tests/support/waits.ts";
+import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 
 const UTF8 = { encoder: new TextEncoder(), decoder: new TextDecoder() };
 
@@ -61,12 +62,12 @@ class Letters implements ByteStream, MessageReader<string> {
 
 /** A protocol that echoes each letter in uppercase. A few letters trigger errors, waiting or closing instead. */
 class Capitals extends ServedMessages<string> {
-  static readonly budget = { bytes: 0, bytesMax: 1_000 };
+  static readonly budget = new SharedBudget({ bytesMax: 1_000 });
   readonly defects: unknown[];
   hasEnded = false;
 
   constructor(client: Letters) {
-    const responses = { bytes: 0, refusal: () => undefined };
+    const responses = Object.assign(new SharedBudget({ bytesMax: Infinity }), { refusal: () => undefined });
     const defects: unknown[] = [];
     super(new MessageStream(client, STREAM_LIMITS, Capitals.budget, client), {
       memory: { requests: Capitals.budget, responses },

@@ -7,6 +7,7 @@ import { listen } from "./listen.ts";
 import { type MessageReader, MessageStream } from "./message_stream.ts";
 import { ServerTls } from "./server_tls.ts";
 import { until } from "../../../tests/support/waits.ts";
+import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 
 interface Event {
   readonly name: string;
@@ -141,7 +142,7 @@ Deno.test("an unencrypted MessageStream can be upgraded to TLS", async () => {
   const begun = new BegunStream(await readAll(socket, 11), socket);
   const reader = new WordReader();
   const limits = { readMsMax: 1_000, writeMsMax: 1_000 };
-  const stream = new MessageStream(begun, limits, { bytes: 0, bytesMax: 100_000 }, reader);
+  const stream = new MessageStream(begun, limits, new SharedBudget({ bytesMax: 100_000 }), reader);
   equal(await stream.next(), "tls?");
   equal(reader.rest.length, 7);
   await Promise.all([stream.startTls(fixture.tls, reader.rest), handshake]);

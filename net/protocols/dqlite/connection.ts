@@ -1,4 +1,5 @@
 import type { CancelSignal } from "../../../core/base/ports.ts";
+import { NO_DATABASE } from "../../../core/base/resources/shared_budget.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { type MessageStream, SendError } from "../../common/tcp/message_stream.ts";
@@ -80,6 +81,10 @@ export class DqliteConnection extends ServedMessages<Frame> {
 
   protected override get isInTransaction(): boolean {
     return this.#dispatcher?.isInTransaction === true;
+  }
+
+  protected override get database(): string {
+    return this.#dispatcher?.database ?? NO_DATABASE;
   }
 
   protected override sizeOf({ body }: Frame): number {

@@ -92,6 +92,10 @@ export class Dispatcher {
     await this.#sql.close();
   }
 
+  get database(): string {
+    return this.#sql.database;
+  }
+
   get isInTransaction(): boolean {
     return this.#sql.isInTransaction;
   }

@@ -30,6 +30,7 @@ import type {
 } from "../../common/dqlite/request.ts";
 import { COUNTS_CHANGES, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
+import { NO_DATABASE } from "../../../core/base/resources/shared_budget.ts";
 import { plannedStatementsOf } from "../../server/sessions/statement_plan.ts";
 import { StatementTable } from "../../server/sessions/statement_table.ts";
 
@@ -69,7 +70,7 @@ export class SqlRequests {
   ) {
     this.#settings = settings;
     this.#memory = memory;
-    this.#kept = new Kept(memory);
+    this.#kept = new Kept(memory, () => this.database);
     this.#statements = new StatementTable(this.#kept);
     this.#node = node;
     this.#principal = principal;
@@ -162,6 +163,10 @@ export class SqlRequests {
     const { statement, hasTail } = onlyStatement(sql);
     if (hasTail) throw new FailureError(FAILURE.statementTail);
     return this.#runForRows(database, statement, parameters, signal);
+  }
+
+  get database(): string {
+    return this.#database?.session.database ?? NO_DATABASE;
   }
 
   get isInTransaction(): boolean {

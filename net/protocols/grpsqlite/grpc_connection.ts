@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { NO_DATABASE } from "../../../core/base/resources/shared_budget.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
 import type { ServedConnection } from "../../common/tcp/acceptor.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
@@ -202,16 +203,16 @@ export class GrpcConnection implements ServedConnection {
     this.#servedBytes += bytes;
     this.#calls.add(streamId);
     const response = await this.#responseTo(streamId, path, isTooMany ? undefined : body);
-    if (this.#caller.isAdmitted) this.#stream.moveTo(this.#memory.requests);
+    if (this.#caller.isAdmitted) this.#stream.moveTo(this.#memory.requests, NO_DATABASE);
     const { responses } = this.#memory;
-    responses.bytes += response.data.length;
+    responses.add(NO_DATABASE, response.data.length);
     // The client may have reset the stream in the meantime.
     if (this.#calls.has(streamId)) {
       this.#responses.set(streamId, response);
       await this.#sendResponses().catch(() => this.#stream.close());
       await response.over.promise;
     }
-    responses.bytes -= response.data.length;
+    responses.add(NO_DATABASE, -response.data.length);
     this.#servedCount--;
     this.#servedBytes -= bytes;
     this.#release();
@@ -221,7 +222,7 @@ export class GrpcConnection implements ServedConnection {
   async #responseTo(streamId: number, path: string, body: Uint8Array | undefined): Promise<Response> {
     try {
       if (body === undefined) throw limitExceeded();
-      const rejection = this.#memory.responses.refusal();
+      const rejection = this.#memory.responses.refusal(NO_DATABASE);
       if (rejection !== undefined) throw rejection;
       const message = await this.#respond(path, messageOf(body), this.#caller);
       const data = withPrefix(message);

@@ -2,6 +2,7 @@ import { ClientMemory } from "../../server/sessions/client_memory.ts";
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import { LIMITS } from "../../../core/base/limits.ts";
+import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import { type CallHandler, GrpcConnection } from "./grpc_connection.ts";
 import {
@@ -24,8 +25,8 @@ class RawClient implements ByteStream {
   /** The type, stream ID and payload length of every received frame. */
   readonly frames: [type: number, streamId: number, length: number][] = [];
   readonly memory = Object.assign(new ClientMemory(), {
-    requests: { bytes: 0, bytesMax: 100_000 },
-    unauthenticated: { bytes: 0, bytesMax: 100_000 },
+    requests: new SharedBudget({ bytesMax: 100_000 }),
+    unauthenticated: new SharedBudget({ bytesMax: 100_000 }),
   });
   readonly connection: GrpcConnection;
   /** Whether the client reads from the socket. If false, the server's writes block. */

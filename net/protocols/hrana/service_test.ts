@@ -43,7 +43,13 @@ Deno.test("HranaService rejects a new stream before running anything if too many
   await rejects(open(ADMIN), { code: "queue_full" });
   const streams = await Promise.all(Array.from({ length: 100 }, () => open()));
   for (const stream of streams) await stream.close();
-  for (let i = 0; i < LIMITS.hranaStreamsMax / 4 - 2; i++) await open();
+  await rejects(async () => {
+    for (;;) await open();
+  }, { message: /2816 of 4096 are already open/ });
+  // The same tokens still have places in another database.
+  for (const client of [principal, ADMIN]) {
+    await service.streamFor({ type: "get_autocommit" }, "other", client);
+  }
   await cluster.finish(service.close());
   await cluster.close();
 });
@@ -290,7 +296,7 @@ Deno.test("HranaService limits the total result size of a request across its sta
   }
   // When unread responses fill the budget, large query results are rejected but the results of writes are
   // not.
-  service.memory.responses.bytes = LIMITS.responsesBytesMax / 2;
+  service.memory.responses.add("main", LIMITS.responsesBytesMax / 2);
   const long = "hex(zeroblob(100000))";
   const texts = [
     "CREATE TABLE t (a)",

@@ -8,8 +8,8 @@ export class StoredSql {
   readonly #kept: Kept;
   #isClosed = false;
 
-  constructor(memory: ClientMemory) {
-    this.#kept = new Kept(memory);
+  constructor(memory: ClientMemory, database: string) {
+    this.#kept = new Kept(memory, () => database);
   }
 
   /** @throws NodeError */

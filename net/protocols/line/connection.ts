@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { NodeError } from "../../../core/base/errors.ts";
+import { NO_DATABASE } from "../../../core/base/resources/shared_budget.ts";
 import { bearerToken } from "../../server/http/auth.ts";
 import { bodyLength } from "../../server/http/http_message.ts";
 import type { Access } from "../../server/access/access.ts";
@@ -23,6 +24,8 @@ const ONE_WRITE_BYTES = 64 * 1024;
 export class LineConnection extends ServedMessages<RequestText> {
   readonly #deps: LineConnectionDeps;
   readonly #discarded = new DiscardedNames();
+  /** The database of the latest request. */
+  #database: string = NO_DATABASE;
 
   constructor(stream: MessageStream<RequestText>, deps: LineConnectionDeps) {
     super(stream, deps);
@@ -33,9 +36,11 @@ export class LineConnection extends ServedMessages<RequestText> {
     const { access, memory } = this.#deps;
     const principal = await access.admitProgram(bearerToken(text));
     this.admit();
+    const given = readRequest(text);
+    this.#database = given.database;
     this.requireFreeSpace();
     const response = await this.#discarded.run(
-      readRequest(text),
+      given,
       (request) => handleRequest(access.nodeFor(principal), request, memory),
     );
     return await this.#respond(response, asksToClose(text));
@@ -47,6 +52,10 @@ export class LineConnection extends ServedMessages<RequestText> {
       errorResponse(toNodeError(error), format),
       text === undefined || asksToClose(text),
     );
+  }
+
+  protected override get database(): string {
+    return this.#database;
   }
 
   protected override sizeOf(text: RequestText): number {

@@ -28,7 +28,9 @@ export async function handleRequest(
 ): Promise<Result> {
   const { fields, index } = await run(node, request, calls);
   if (request.isQueued) return { lines: ["202 queued"], body: ["queued\n"] };
-  const rejection = request.kind === "query" ? responses.queryRejection(fields.bytes.length) : undefined;
+  const rejection = request.kind === "query"
+    ? responses.queryRejection(request.database, fields.bytes.length)
+    : undefined;
   if (rejection !== undefined) throw rejection;
   return {
     lines: ["200 OK", `commitCount: ${index}`],

@@ -42,11 +42,13 @@ export class Commands {
   readonly #kept: Kept;
   #prepared: PreparedStatements;
   #allowsMultiStatements: boolean;
+  /** The database of the rows that are being sent, which a qualified table name can select. */
+  #rowsDatabase: string | undefined;
 
   constructor(deps: CommandsDeps) {
     this.#deps = deps;
     this.#session = this.#open();
-    this.#kept = new Kept(deps.memory);
+    this.#kept = new Kept(deps.memory, () => this.#session.transactions.database);
     this.#prepared = new PreparedStatements(this.#kept);
     this.#allowsMultiStatements = this.#may(Capability.multiStatements);
   }
@@ -142,6 +144,16 @@ export class Commands {
 
   #may(capability: number): boolean {
     return (this.#deps.login.capabilities & capability) !== 0;
+  }
+
+  /** The database that is charged for the connection's requests and responses. */
+  get database(): string {
+    return this.#rowsDatabase ?? this.#session.transactions.database;
+  }
+
+  /** Call before each command. */
+  forgetRows(): void {
+    this.#rowsDatabase = undefined;
   }
 
   get isInTransaction(): boolean {
@@ -293,12 +305,25 @@ export class Commands {
   ): Promise<void> {
     const status = this.#status | (isLast ? 0 : Status.moreResults);
     if (!("bytes" in result)) return reply.done(status, result);
+    this.#rowsDatabase = result.database;
     if (result.spooled !== undefined) {
       const { node, clock, memory: { responses } } = this.#deps;
       const requireEncoding = (isAscii: () => boolean): void =>
         requireSameEncoding(this.#session.facts, isAscii);
       const onPart = (): void => this.#session.transactions.noteSpooledPart(result.database);
-      const deps = { node, clock, responses, signal, reply, status, isPrepared, requireEncoding, onPart };
+      const { database } = this;
+      const deps = {
+        node,
+        clock,
+        responses,
+        database,
+        signal,
+        reply,
+        status,
+        isPrepared,
+        requireEncoding,
+        onPart,
+      };
       return sendSpooledRows(result, result.spooled, deps);
     }
     if (result.isOfCall !== true || !this.#may(Capability.multiResults)) return reply.rows(result, status);

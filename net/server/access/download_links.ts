@@ -1,5 +1,5 @@
 import { NodeError } from "../../../core/base/errors.ts";
-import { isWithinFairShare } from "../../../core/base/resources/fair_share.ts";
+import { countOwn, isWithinFairShare } from "../../../core/base/resources/fair_share.ts";
 import type { Milliseconds, NodeId } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import type { Clock, Random } from "../../../core/base/ports.ts";
@@ -57,11 +57,16 @@ export class DownloadLinks {
     // Signed tokens have no ID, so all signed tokens with the same grants are treated as one owner.
     const owner = id ?? JSON.stringify(grants);
     const { size } = this.#downloads;
-    const own = this.#downloads.values().reduce((count, each) => count + (each.owner === owner ? 1 : 0), 0);
+    const holders = this.#downloads.values().map((each) => ({
+      database: each.download.database,
+      tokenId: each.owner,
+    }));
+    const own = countOwn(holders, { database: download.database, tokenId: owner });
     if (!isWithinFairShare(LIMITS.downloadLinksMax, size, role === "admin" ? 0 : own)) {
       throw new NodeError(
         "queue_full",
-        `Cannot create a link: this node has ${size} unused links, ${own} of them for this token; use them, or try again in a minute`,
+        `Cannot create a link: this node has ${size} unused links, and this token has used its share for ${download.database}; ` +
+          `use them, or try again in a minute`,
         { limit: { name: "downloadLinksMax", value: LIMITS.downloadLinksMax } },
       );
     }

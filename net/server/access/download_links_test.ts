@@ -36,9 +36,9 @@ Deno.test("a link works once on any node, and HEAD does not consume it", async (
 
 Deno.test("one token cannot use up the links of other tokens or the admin", async () => {
   await withLinks(async (_, [links]) => {
-    for (const [at, id] of ["0123456789ab", undefined].entries()) {
+    for (const [id, count] of [["0123456789ab", 500], [undefined, 188]] as const) {
       const principal = { id, role: "client", grants: [{ database: "shop", right: "read" }] } as const;
-      for (let i = 0; i < LIMITS.downloadLinksMax / 2 ** (at + 1); i++) {
+      for (let i = 0; i < count; i++) {
         links!.make({ ...DOWNLOAD, principal });
       }
       throws(() => links!.make({ ...DOWNLOAD, principal }), { code: "queue_full" });
@@ -78,7 +78,7 @@ Deno.test("signed tokens with different grants have separate shares, and expired
     links.make({ ...DOWNLOAD, principal: { id, role: "client", grants: [{ database, right: "read" }] } });
   for (let i = 0; i < LIMITS.downloadLinksMax / 2; i++) make("shop");
   const limit = { name: "downloadLinksMax", value: 1_000 };
-  throws(() => make("shop"), { code: "queue_full", message: /500 of them/, details: { limit } });
+  throws(() => make("shop"), { code: "queue_full", message: /500 unused links/, details: { limit } });
   for (const id of [make("blog"), make("shop", "0123456789ab")]) match(id, /^1-/);
   clock.advance(LIMITS.downloadLinkMsMax);
   match(make("shop"), /^1-/);

@@ -50,11 +50,16 @@ const EXECUTE = "/v1/databases/main/execute";
 Deno.test("a large result is rejected while slow clients hold response memory, but small ones succeed", async () => {
   const fixture = appFixture();
   const parts = { target: QUERY, body: '{"sql":"SELECT 1"}' };
-  fixture.metrics.responses.bytes = LIMITS.responsesBytesMax / 2;
+  fixture.metrics.responses.add("main", LIMITS.responsesBytesMax / 2);
   assert.equal((await send(fixture, parts)).status, 200);
   fixture.node.queryFields = `"rows":[["${"a".repeat(100_000)}"]]`;
   assert.equal((await errorOf(fixture, parts)).code, "queue_full");
-  fixture.metrics.responses.bytes = 0;
+  const other = { ...parts, target: "/v1/databases/other/query" };
+  assert.equal((await send(fixture, other)).status, 200);
+  fixture.metrics.responses.add("main", LIMITS.responsesBytesMax);
+  assert.equal((await errorOf(fixture, { ...parts, target: EXECUTE })).code, "queue_full");
+  assert.equal((await send(fixture, other)).status, 200);
+  fixture.metrics.responses.add("main", -fixture.metrics.responses.bytes);
   assert.equal((await send(fixture, parts)).status, 200);
 });
 

@@ -8,12 +8,15 @@ import type { PendingResponses } from "../sessions/pending_responses.ts";
 import { bearerToken } from "./auth.ts";
 import type { Exchange } from "./exchange.ts";
 import type { HttpResponse } from "./http_message.ts";
+import { chargedDatabase } from "./charged_database.ts";
 
 export interface ServerEvent {
   /** The event type. Clients treat an event without a type as `message`. */
   readonly type?: string | undefined;
   /** The position that a client sends back in `Last-Event-ID`. */
   readonly id?: number | string | undefined;
+  /** The database that is charged for the event until the client has read it. Defaults to the request's. */
+  readonly database?: string | undefined;
   /** The parts of one JSON text. Line breaks in bytes become spaces, and strings must not contain any. */
   readonly data: readonly (Uint8Array | string)[];
 }
@@ -108,8 +111,10 @@ class EventStream implements AsyncIterator<Uint8Array> {
   readonly #responses: PendingResponses;
   /** The next chunk, which is charged to the response budget. */
   #chunk: Uint8Array | undefined;
+  #chunkDatabase: string | undefined;
   /** The size of the chunk that the connection is writing, which is also charged to the budget. */
   #writingBytes = 0;
+  #writingDatabase: string | undefined;
   /** The time since the last chunk. The first chunk is a comment, which makes proxies pass on the head. */
   #quietMs: number = LIMITS.streamKeepaliveMs;
   #unreadyMs = 0;
@@ -141,6 +146,7 @@ class EventStream implements AsyncIterator<Uint8Array> {
     }
     const value = this.#chunk;
     [this.#chunk, this.#writingBytes, this.#quietMs] = [undefined, value.length, 0];
+    this.#writingDatabase = this.#chunkDatabase;
     return { done: false, value };
   }
 
@@ -188,8 +194,10 @@ class EventStream implements AsyncIterator<Uint8Array> {
       await this.#checkToken();
       if (this.#isEnded || events.length === 0) return;
       const chunk = encodeEvents(events);
-      const rejection = this.#responses.queryRejection(chunk.length);
-      if (rejection === undefined) this.#setChunk(chunk);
+      // Producers combine only short events.
+      const database = events[0]!.database ?? chargedDatabase(this.#exchange.request);
+      const rejection = this.#responses.queryRejection(database, chunk.length);
+      if (rejection === undefined) this.#setChunk(chunk, database);
       else this.fail(rejection);
     } catch (error) {
       this.fail(error);
@@ -207,13 +215,15 @@ class EventStream implements AsyncIterator<Uint8Array> {
     await this.#exchange.deps.access.admit(bearerToken(this.#exchange.request));
   }
 
-  #setChunk(chunk: Uint8Array | undefined): void {
-    this.#responses.bytes += (chunk?.length ?? 0) - (this.#chunk?.length ?? 0);
+  #setChunk(chunk: Uint8Array | undefined, database?: string): void {
+    this.#responses.add(this.#chunkDatabase, -(this.#chunk?.length ?? 0));
+    this.#responses.add(database, chunk?.length ?? 0);
     this.#chunk = chunk;
+    this.#chunkDatabase = database;
   }
 
   #releaseWritten(): void {
-    this.#responses.bytes -= this.#writingBytes;
+    this.#responses.add(this.#writingDatabase, -this.#writingBytes);
     this.#writingBytes = 0;
   }
 

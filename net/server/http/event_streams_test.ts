@@ -89,7 +89,7 @@ const ENDINGS: Readonly<Record<string, readonly [string, (stream: ReturnType<typ
     clock.advance(LIMITS.streamUnreadyMsMax);
   }],
   "slow clients hold the response budget": ["queue_full", ({ metrics, pulls }) => {
-    metrics.responses.bytes += LIMITS.responsesBytesMax / 2;
+    metrics.responses.bytes += LIMITS.responsesBytesMax;
     pulls[0]!.resolve([{ data: ["secret".repeat(20_000)] }]);
   }],
 };

@@ -1,40 +1,43 @@
 import { Buffer } from "node:buffer";
 import { createGunzip } from "node:zlib";
 import type { Milliseconds } from "../../../core/base/ids.ts";
-import { type ByteBudget, requestRejection } from "../../../core/base/resources/buffer_limits.ts";
+import { requestRejection } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
+import type { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import { decodeJsonBody } from "../api/json_body.ts";
 import { decodeMsgpackBody } from "../api/msgpack_decode.ts";
 import { type BodyFormat, isMsgpack, mediaType } from "./response_encoding.ts";
 import type { BodyReader, HttpRequest } from "./http_message.ts";
+import { chargedDatabase } from "./charged_database.ts";
 
 /**
  * Tracks the memory used by request bodies in flight. A body that arrives together with the request head
  * stays in the connection's buffer and is not counted.
  */
 export class BodySpace {
-  readonly #budget: ByteBudget;
+  readonly #budget: SharedBudget;
   readonly #held = new Map<HttpRequest, number>();
 
-  constructor(budget: ByteBudget) {
+  constructor(budget: SharedBudget) {
     this.#budget = budget;
   }
 
   /** Throws NodeError queue_full or body_too_large. */
   take(request: HttpRequest, bytes: number): void {
-    const held = (this.#held.get(request) ?? 0) + bytes;
-    if (this.#budget.bytes + bytes > this.#budget.bytesMax) throw requestRejection(this.#budget, held);
-    this.#budget.bytes += bytes;
-    this.#held.set(request, held);
+    const database = chargedDatabase(request);
+    const held = this.#held.get(request) ?? 0;
+    if (!this.#budget.allows(database, bytes, held)) throw requestRejection(this.#budget, held + bytes);
+    this.#budget.add(database, bytes);
+    this.#held.set(request, held + bytes);
   }
 
   /**
    * Under `--memory`, rejects a body whose declared length does not fit now. Few bodies fit in a small
    * budget, and each partly read body would be left for the garbage collector.
    */
-  expect(bytes: number): void {
+  expect(request: HttpRequest, bytes: number): void {
     const budget = this.#budget;
-    if (budget.isLowered === true && budget.bytes + bytes > budget.bytesMax) {
+    if (budget.isLowered && !budget.allows(chargedDatabase(request), bytes)) {
       throw requestRejection(budget, bytes);
     }
   }
@@ -42,7 +45,7 @@ export class BodySpace {
   /** Frees the request's share of the budget after the request has been served. */
   release(request: HttpRequest): void {
     if (this.#held.size === 0) return;
-    this.#budget.bytes -= this.#held.get(request) ?? 0;
+    this.#budget.add(chargedDatabase(request), -(this.#held.get(request) ?? 0));
     this.#held.delete(request);
   }
 }
@@ -163,7 +166,7 @@ export async function readAll<T>(
   use: (bytes: Uint8Array) => T | Promise<T>,
 ): Promise<T> {
   if (body.length !== undefined && body.length > bytesMax) throw tooLarge(bytesMax);
-  space.expect(body.length ?? 0);
+  space.expect(request, body.length ?? 0);
   // Grow the buffer as data arrives, so that a client cannot consume memory merely by declaring a large
   // length.
   const maxByteLength = body.length ?? bytesMax;

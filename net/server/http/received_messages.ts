@@ -20,13 +20,17 @@ const TOO_LARGE: CloseReason = [
  */
 export class ReceivedMessages {
   readonly #memory: ClientMemory;
+  readonly #database: string | undefined;
   #budget: ClientMemory["requests"];
+  /** Undefined until the client has authenticated. */
+  #chargedDatabase: string | undefined;
   /** Bytes charged to the budget: complete messages plus any partial message. */
   #heldBytes = 0;
   #completeBytes = 0;
   #isClosed = false;
 
-  constructor(memory: ClientMemory) {
+  constructor(memory: ClientMemory, database?: string) {
+    this.#database = database;
     this.#memory = memory;
     this.#budget = memory.unauthenticated;
   }
@@ -38,7 +42,7 @@ export class ReceivedMessages {
     const isUnauthenticated = this.#budget === this.#memory.unauthenticated;
     if (isUnauthenticated && this.#heldBytes > LIMITS.hranaHelloBytesMax) return HELLO_FIRST;
     const hasSpace = this.#heldBytes <= LIMITS.connectionBufferBytes ||
-      this.#budget.bytes <= this.#budget.bytesMax;
+      this.#budget.allows(this.#chargedDatabase, 0, this.#heldBytes - this.#completeBytes);
     if (hasSpace) return undefined;
     const { bytesMax, isLowered } = this.#budget;
     if (isLowered === true && this.#heldBytes - this.#completeBytes > bytesMax) return TOO_LARGE;
@@ -50,6 +54,7 @@ export class ReceivedMessages {
     const bytes = this.#heldBytes;
     this.#hold(0);
     this.#budget = this.#memory.requests;
+    this.#chargedDatabase = this.#database;
     this.#hold(bytes);
   }
 
@@ -72,7 +77,7 @@ export class ReceivedMessages {
 
   #hold(bytes: number): void {
     if (this.#isClosed) return;
-    this.#budget.bytes += bytes - this.#heldBytes;
+    this.#budget.add(this.#chargedDatabase, bytes - this.#heldBytes);
     this.#heldBytes = bytes;
   }
 }

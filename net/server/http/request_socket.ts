@@ -22,6 +22,7 @@ import { ReceivedMessages } from "./received_messages.ts";
 import type { WebSocket } from "./websocket.ts";
 import { drainSocket } from "./drain_socket.ts";
 import type { AppDeps } from "./exchange.ts";
+import { chargedDatabase } from "./charged_database.ts";
 
 const WAITING_PATH = /^\/v1\/(live|jobs\/ready|databases\/[^/]+\/(changes|call\/jobs\/next))$/;
 /** All other headers come from the handshake, so that a page cannot choose its `origin` or `host`. */
@@ -44,7 +45,8 @@ export function upgradeToRequests(
 ): HttpResponse | undefined {
   const offered = handshake.headers.get("sec-websocket-protocol")?.split(",").map((name) => name.trim());
   if (!offered?.includes(REQUESTS_PROTOCOL) || !WAITING_PATH.test(handshake.path)) return undefined;
-  const received = new ReceivedMessages(metrics.memory);
+  const database = chargedDatabase(handshake);
+  const received = new ReceivedMessages(metrics.memory, database);
   const serve = (socket: WebSocket, onKnown: () => void): void => {
     let running: Abort | undefined;
     /** Only an authenticated request stops this timer, so an expired token cannot keep the socket open. */
@@ -74,7 +76,7 @@ export function upgradeToRequests(
           ? await handler({ ...toRequest(handshake, data), signal, admit })
           : errorResponse(rejection, "json");
         received.end(data.length);
-        await sendResponse(socket, response, metrics);
+        await sendResponse(socket, response, metrics, database);
         if (signal.aborted) return;
         running = undefined;
         socket.send("");
@@ -120,9 +122,10 @@ async function sendResponse(
   socket: WebSocket,
   { status, headers, body }: HttpResponse,
   { responses }: HttpMetrics,
+  database: string,
 ): Promise<void> {
   const bytes = isStream(body) ? 0 : bodyLength(body);
-  responses.bytes += bytes;
+  responses.add(database, bytes);
   try {
     socket.send(JSON.stringify({ status, headers } satisfies SocketResponse));
     for await (const part of isStream(body) ? { [Symbol.asyncIterator]: () => body.chunks } : body) {
@@ -131,6 +134,6 @@ async function sendResponse(
       );
     }
   } finally {
-    responses.bytes -= bytes;
+    responses.add(database, -bytes);
   }
 }

@@ -85,6 +85,8 @@ export interface Report {
   readonly reads: BorrowedReads;
   /** The size of the responses that clients have not read yet, including all that arrived before this call. */
   readonly responseBytes: number;
+  /** The part of `responseBytes` that is charged to each database. */
+  readonly databaseBytes: readonly (readonly [database: string, bytes: number])[];
   /** The CPU time that the process's main thread has used since it started. */
   readonly cpuMs: Milliseconds;
 }

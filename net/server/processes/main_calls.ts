@@ -5,6 +5,7 @@ import { errorResponse } from "../http/error_response.ts";
 import { bodyLength, type HttpHandler, isStream } from "../http/http_message.ts";
 import type { Access } from "../access/access.ts";
 import type { PendingResponses } from "../sessions/pending_responses.ts";
+import { chargedDatabase } from "../http/charged_database.ts";
 import { type MainCalls, withCommitAge } from "./calls.ts";
 
 interface MainCallsDeps {
@@ -15,15 +16,15 @@ interface MainCallsDeps {
   readonly clock: Clock;
   readonly responses: PendingResponses;
   /** Counts a response toward `responses` until the serving process reports that it was sent. */
-  readonly charge: (bytes: number) => void;
+  readonly charge: (database: string, bytes: number) => void;
 }
 
 /** Returns the methods that run a serving process's queries and writes, with the checks that a client of the main process gets. */
 export function sqlCalls(deps: MainCallsDeps): Pick<MainCalls, "admit" | "query" | "write" | "lend"> {
   const { node, access, views, clock, responses, charge } = deps;
 
-  function nodeFor(token: string | undefined): NodeService | Promise<NodeService> {
-    const refusal = responses.refusal();
+  function nodeFor(token: string | undefined, database: string): NodeService | Promise<NodeService> {
+    const refusal = responses.refusal(database);
     if (refusal !== undefined) throw refusal;
     const principal = access.admit(token);
     return principal instanceof Promise
@@ -41,16 +42,16 @@ export function sqlCalls(deps: MainCallsDeps): Pick<MainCalls, "admit" | "query"
       return { id, role, grants: isEndUser ? [] : grants, expiresMs, settings };
     },
     async query({ request, token }, signal) {
-      const response = await (await nodeFor(token)).query({ ...request, signal });
+      const response = await (await nodeFor(token, request.database)).query({ ...request, signal });
       const bytes = response.fields.bytes.length;
-      const rejection = responses.queryRejection(bytes);
+      const rejection = responses.queryRejection(request.database, bytes);
       if (rejection !== undefined) throw rejection;
-      charge(bytes);
+      charge(request.database, bytes);
       return { ...response, inline: views.approvalOf(request) };
     },
     async write({ request, token }) {
-      const response = await (await nodeFor(token)).write(request);
-      charge(response.fields.bytes.length);
+      const response = await (await nodeFor(token, request.database)).write(request);
+      charge(request.database, response.fields.bytes.length);
       return withCommitAge(response, clock.nowMs());
     },
   };
@@ -61,7 +62,7 @@ export function relayedApp({ app, responses, charge }: MainCallsDeps): HttpHandl
   return async (request) => {
     const refusal = responses.refusal();
     const response = refusal === undefined ? await app(request) : errorResponse(refusal, "json");
-    if (!isStream(response.body)) charge(bodyLength(response.body));
+    if (!isStream(response.body)) charge(chargedDatabase(request), bodyLength(response.body));
     return response;
   };
 }

@@ -60,7 +60,14 @@ class FakeChild implements Child {
         report: () => {
           const [http, responseBytes] = [this.metrics.take(), this.metrics.responses.bytes];
           const reads = { counts: [], timesMs: [], tallies: [] };
-          return Promise.resolve({ seen: 0, http, reads, responseBytes, cpuMs: this.cpuMs });
+          return Promise.resolve({
+            seen: 0,
+            http,
+            reads,
+            responseBytes,
+            databaseBytes: [],
+            cpuMs: this.cpuMs,
+          });
         },
       },
     });

@@ -14,6 +14,8 @@ import type { PlacePool } from "./place_pool.ts";
 import { RelayedRequests } from "./relayed_requests.ts";
 import type { Child } from "./start_serving.ts";
 
+type Charge = readonly [database: string | undefined, bytes: number];
+
 export interface ServingProcessDeps {
   readonly node: Node;
   readonly access: Access;
@@ -56,8 +58,10 @@ export class ServingProcess {
   #killReason: string | undefined;
   /** The process's part of the node's gauges and of its response budget. */
   readonly #held = { inFlight: 0, connections: 0, responseBytes: 0 };
-  /** The total size of the large responses sent to the process. */
-  #sentBytes = 0;
+  /** For each report in flight, the responses that were passed to the process after its request. */
+  readonly #sentSinceReport = new Set<Charge[]>();
+  /** The parts of `#held.responseBytes`. */
+  readonly #charges: Charge[] = [];
   #cancelReport: (() => void) | undefined;
   #hasExited = false;
 
@@ -74,7 +78,7 @@ export class ServingProcess {
       ...deps,
       views,
       responses: metrics.responses,
-      charge: (bytes: number) => this.#charge(bytes),
+      charge: (database: string, bytes: number) => this.#charge(database, bytes),
     };
     const relayed = new RelayedRequests(relayedApp(shared), () => this.#channel, deps);
     this.#channel = new Channel<MainCalls, ServingCalls>({
@@ -95,7 +99,7 @@ export class ServingProcess {
       places.release(this);
       metrics.inFlight -= this.#held.inFlight;
       metrics.connections -= this.#held.connections;
-      this.#holdBytes(0);
+      this.#releaseResponses();
       this.#cancelReport?.();
       return this.#killReason ?? reason;
     });
@@ -163,10 +167,11 @@ export class ServingProcess {
 
   /** Fetches the process's counts and adds them to the node's. Rejects if the process exits. */
   async report(): Promise<Report> {
-    const sentBytes = this.#sentBytes;
-    const report = await this.#channel.call("report", null);
+    const sent: Charge[] = [];
+    this.#sentSinceReport.add(sent);
+    const report = await this.#channel.call("report", null).finally(() => this.#sentSinceReport.delete(sent));
     if (this.#hasExited) return report;
-    const { seen, http, reads, responseBytes } = report;
+    const { seen, http, reads, responseBytes, databaseBytes } = report;
     this.#missedChecks = 0;
     this.#views.acknowledge(seen);
     this.#views.count(reads);
@@ -174,24 +179,40 @@ export class ServingProcess {
     this.#deps.metrics.add(http);
     this.#held.inFlight += http.totals.inFlight;
     this.#held.connections += http.totals.connections;
-    this.#holdBytes(responseBytes + this.#sentBytes - sentBytes);
+    const otherBytes = databaseBytes.reduce((rest, [, bytes]) => rest - bytes, responseBytes);
+    this.#releaseResponses();
+    this.#hold([...databaseBytes, [undefined, otherBytes], ...sent]);
     return report;
   }
 
-  #charge(bytes: number): void {
+  #charge(database: string, bytes: number): void {
     if (bytes <= SHORT_RESPONSE_BYTES || this.#hasExited) return;
-    this.#sentBytes += bytes;
-    this.#holdBytes(this.#held.responseBytes + bytes);
+    for (const sent of this.#sentSinceReport) sent.push([database, bytes]);
+    this.#hold([[database, bytes]]);
   }
 
-  #holdBytes(bytes: number): void {
-    this.#deps.metrics.responses.bytes += bytes - this.#held.responseBytes;
-    this.#held.responseBytes = bytes;
-    if (bytes <= SHORT_RESPONSE_BYTES || this.#cancelReport !== undefined) return;
+  #hold(charges: readonly Charge[]): void {
+    for (const [database, bytes] of charges) {
+      this.#deps.metrics.responses.add(database, bytes);
+      this.#charges.push([database, bytes]);
+      this.#held.responseBytes += bytes;
+    }
+    this.#scheduleReport();
+  }
+
+  #releaseResponses(): void {
+    for (const [database, bytes] of this.#charges.splice(0)) {
+      this.#deps.metrics.responses.add(database, -bytes);
+    }
+    this.#held.responseBytes = 0;
+  }
+
+  #scheduleReport(): void {
+    if (this.#held.responseBytes <= SHORT_RESPONSE_BYTES || this.#cancelReport !== undefined) return;
     this.#cancelReport = this.#deps.clock.after(CHARGED_REPORT_MS, () =>
       this.report().then(() => {
         this.#cancelReport = undefined;
-        this.#holdBytes(this.#held.responseBytes);
+        this.#scheduleReport();
       }, () => {}));
   }
 

@@ -1,6 +1,7 @@
 import { deepEqual, doesNotMatch, equal, match, throws } from "node:assert/strict";
 import { bufferLimits } from "../../../core/base/resources/buffer_limits.ts";
 import { divideMemory } from "../../../core/base/resources/memory_budget.ts";
+import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import { ClientMemory, Kept } from "./client_memory.ts";
 
 const MIB = 1024 * 1024;
@@ -9,24 +10,24 @@ const LOWERED = bufferLimits(divideMemory(512 * MIB, 2));
 Deno.test("under --memory, a result that can never fit is too large, and one that fits later can be retried", () => {
   const { responses } = new ClientMemory(LOWERED);
   const largest = LOWERED.responsesBytesMax / 2;
-  equal(responses.queryRejection(largest), undefined);
-  equal(responses.queryRejection(largest + 1)?.code, "result_too_large");
+  equal(responses.queryRejection("main", largest), undefined);
+  equal(responses.queryRejection("main", largest + 1)?.code, "result_too_large");
   responses.bytes = 1;
-  equal(responses.queryRejection(largest)?.code, "queue_full");
-  match(String(responses.queryRejection(largest)), /raise --memory/);
+  equal(responses.queryRejection("main", largest)?.code, "queue_full");
+  match(String(responses.queryRejection("main", largest)), /raise --memory/);
 });
 
 Deno.test("without --memory, the largest result fits and errors do not name the option", () => {
   const { responses } = new ClientMemory(bufferLimits(undefined));
-  equal(responses.queryRejection(64 * MIB), undefined);
+  equal(responses.queryRejection("main", 64 * MIB), undefined);
   responses.bytes = 2 ** 30;
   doesNotMatch(responses.refusal()!.message, /--memory/);
 });
 
 Deno.test("under --memory, the prepared statements of all connections share a smaller budget", () => {
   const memory = new ClientMemory(LOWERED);
-  new Kept(memory).take(LOWERED.keptBytesMax);
-  throws(() => new Kept(memory).take(1), /close some, or raise --memory/);
+  new Kept(memory, () => "main").take(LOWERED.keptBytesMax);
+  throws(() => new Kept(memory, () => "main").take(1), /close some, or raise --memory/);
 });
 
 Deno.test("ClientMemory has a separate budget for each use, and collects garbage only after large requests", () => {
@@ -47,8 +48,9 @@ Deno.test("ClientMemory has a separate budget for each use, and collects garbage
 });
 
 Deno.test("Kept returns exactly its own bytes to the budget", () => {
-  const kept = { bytes: 3, bytesMax: 10 };
-  const own = new Kept({ kept });
+  const kept = new SharedBudget({ bytesMax: 10 });
+  kept.bytes = 3;
+  const own = new Kept({ kept }, () => "main");
   own.take(5);
   own.give(2);
   throws(() => own.take(5), { code: "queue_full", details: { limit: { name: "keptBytesMax", value: 10 } } });
@@ -56,4 +58,19 @@ Deno.test("Kept returns exactly its own bytes to the budget", () => {
   equal(kept.bytes, 10);
   for (let i = 0; i < 2; i++) own.clear();
   equal(kept.bytes, 3);
+});
+
+Deno.test("one database's prepared statements leave memory for another's, and follow a connection's database", () => {
+  const kept = new SharedBudget({ bytesMax: 100 });
+  let database = "busy";
+  const busy = new Kept({ kept }, () => database);
+  throws(() => {
+    for (let i = 0; i < 100; i++) busy.take(1);
+  }, { code: "queue_full" });
+  equal(kept.bytes, 80);
+  new Kept({ kept }, () => "quiet").take(10);
+  database = "other";
+  throws(() => busy.take(1), { code: "queue_full" });
+  busy.clear();
+  deepEqual([...kept.byDatabase], [["quiet", 10]]);
 });

@@ -3,6 +3,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import { PendingResponses } from "./pending_responses.ts";
 
 const KIB = 1024;
+const MIB = 1024 * KIB;
 
 Deno.test("PendingResponses rejects requests only when it exceeds its budget", () => {
   const responses = new PendingResponses({ responsesBytesMax: 1_000 });
@@ -25,7 +26,26 @@ Deno.test("PendingResponses always admits short results, and gives large ones ha
     [0, half + 1, 0, "queue_full"],
   ] as const;
   for (const [buffered, bytes, heldBytes, code] of cases) {
-    responses.bytes = buffered;
-    strictEqual(responses.queryRejection(bytes, heldBytes)?.code, code);
+    responses.add("main", buffered - responses.bytes);
+    strictEqual(responses.queryRejection("main", bytes, heldBytes)?.code, code);
   }
+});
+
+Deno.test("PendingResponses admits a database's results while other databases have used up their shares", () => {
+  const responses = new PendingResponses();
+  for (const database of ["a", "b", "c"]) {
+    while (responses.queryRejection(database, MIB) === undefined) responses.add(database, MIB);
+  }
+  deepStrictEqual([...responses.byDatabase.values()], [256 * MIB, 128 * MIB, 64 * MIB]);
+  strictEqual(responses.queryRejection("quiet", 32 * MIB), undefined);
+});
+
+Deno.test("PendingResponses rejects only the requests of a database whose write results exceed the budget", () => {
+  const responses = new PendingResponses();
+  responses.add("busy", 2 * responses.bytesMax);
+  strictEqual(responses.refusal("busy")?.code, "queue_full");
+  strictEqual(responses.refusal() ?? responses.refusal("quiet"), undefined);
+  strictEqual(responses.queryRejection("quiet", 32 * MIB), undefined);
+  responses.add("second", responses.bytesMax);
+  strictEqual(responses.refusal()?.code, "queue_full");
 });

@@ -8,6 +8,7 @@ import type { PendingResponses } from "./pending_responses.ts";
 export interface SpooledPartsDeps {
   readonly node: Pick<Sql, "readSpooled" | "closeSpooled">;
   readonly responses: PendingResponses;
+  readonly database: string;
   readonly signal: CancelSignal;
   /** The result never expires between two parts, so the caller must limit how long its client may pause. */
   readonly clock: Pick<Clock, "after">;
@@ -25,7 +26,7 @@ const KEEPALIVE_MS = LIMITS.spoolIdleMsMax / 4;
  */
 export async function* spooledParts(
   result: SpooledResult,
-  { node, responses, signal, clock }: SpooledPartsDeps,
+  { node, responses, database, signal, clock }: SpooledPartsDeps,
 ): AsyncGenerator<Uint8Array> {
   const keepAlive = (): void => {
     stopTimer = clock.after(KEEPALIVE_MS, keepAlive);
@@ -40,7 +41,7 @@ export async function* spooledParts(
         throw new NodeError("cancelled", "Query stopped: it was canceled while its rows were sent");
       }
       const rejection = bytes.length > ORDINARY_BYTES_MAX
-        ? responses.queryRejection(bytes.length)
+        ? responses.queryRejection(database, bytes.length)
         : undefined;
       if (rejection !== undefined) throw rejection;
       yield bytes;

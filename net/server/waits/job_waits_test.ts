@@ -114,7 +114,9 @@ Deno.test("waits end with their connection and are limited in number", async () 
   for (let i = 0; i < LIMITS.jobWaitsMax; i++) bench.wait("a", "mail", 10_000, connection.signal);
   bench.wait("b");
   await bench.pass(20);
-  assert.deepEqual(bench.ended, ["b failed"]);
+  // One database gets four fifths.
+  assert.equal(bench.ended.length, Math.floor(LIMITS.jobWaitsMax / 5) + 1);
+  assert.equal(bench.ended.at(-1), "b failed");
   connection.abort();
   await bench.pass(20);
   assert.equal(bench.ended.length, LIMITS.jobWaitsMax + 1);

@@ -1,8 +1,10 @@
-import { type ByteBudget, orRaiseMemory } from "../../../core/base/resources/buffer_limits.ts";
+import { orRaiseMemory } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Live, LiveRequest, LiveUpdate } from "../../../core/service/live.ts";
-import { statementsSize } from "../../../core/sql/statement_size.ts";
+import { statementSize } from "../../../core/sql/statement_size.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
+import { isWithinFairShare } from "../../../core/base/resources/fair_share.ts";
+import type { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import { withPlace } from "../../common/error_position.ts";
 import type { ClientMemory } from "../sessions/client_memory.ts";
 import type { PendingResponses } from "../sessions/pending_responses.ts";
@@ -20,8 +22,10 @@ const BATCH_BYTES_MAX = 32 * 1024;
  */
 export class LatestResults {
   readonly #responses: PendingResponses;
-  readonly #kept: ByteBudget;
-  #keptBytes: number;
+  readonly #kept: SharedBudget;
+  readonly #databases: readonly string[];
+  /** The size of the requests, by database. */
+  readonly #keptBytes = new Map<string, number>();
   /** The functions that stop the active subscriptions, by position. */
   readonly #active = new Map<number, () => void>();
   /** The outcomes by position, in the order in which they began to wait. */
@@ -33,9 +37,13 @@ export class LatestResults {
   constructor(node: Live, requests: readonly LiveRequest[], { responses, kept }: ClientMemory) {
     this.#responses = responses;
     this.#kept = kept;
-    this.#keptBytes = statementsSize(requests);
+    this.#databases = requests.map(({ database }) => database);
+    for (const request of requests) {
+      const { database } = request;
+      this.#keptBytes.set(database, (this.#keptBytes.get(database) ?? 0) + statementSize(request));
+    }
     requireSpace(kept, this.#keptBytes);
-    kept.bytes += this.#keptBytes;
+    for (const [database, bytes] of this.#keptBytes) kept.add(database, bytes);
     for (const [position, request] of requests.entries()) {
       const stop = node.live(request, (update) => {
         if (update instanceof NodeError) this.#put(position, withPlace(update, [request]) as NodeError);
@@ -61,16 +69,16 @@ export class LatestResults {
       bytes += bytesOf(outcome);
       taken.push([position, outcome]);
       this.#pending.delete(position);
+      this.#charge(position, -bytesOf(outcome));
     }
-    this.#charge(-bytes);
     return taken;
   }
 
   readonly close = (): void => {
     for (const stop of this.#active.values()) stop();
-    this.#charge(-this.#pendingBytes);
-    this.#kept.bytes -= this.#keptBytes;
-    this.#keptBytes = 0;
+    for (const [position, outcome] of this.#pending) this.#charge(position, -bytesOf(outcome));
+    for (const [database, bytes] of this.#keptBytes) this.#kept.add(database, -bytes);
+    this.#keptBytes.clear();
     this.#active.clear();
     this.#pending.clear();
     this.#wake?.();
@@ -78,30 +86,36 @@ export class LatestResults {
 
   #put(position: number, given: Outcome): void {
     const responses = this.#responses;
-    this.#charge(-bytesOf(this.#pending.get(position)));
-    const outcome = given instanceof NodeError
-      ? given
-      : responses.refusal() ?? responses.queryRejection(bytesOf(given), this.#pendingBytes) ?? given;
+    const database = this.#databases[position]!;
+    this.#charge(position, -bytesOf(this.#pending.get(position)));
+    const outcome = given instanceof NodeError ? given : responses.refusal(database) ??
+      responses.queryRejection(database, bytesOf(given), this.#pendingBytes) ?? given;
     if (outcome instanceof NodeError) {
       this.#active.get(position)?.();
       this.#active.delete(position);
     }
-    this.#charge(bytesOf(outcome));
+    this.#charge(position, bytesOf(outcome));
     this.#pending.set(position, outcome);
     this.#wake?.();
   }
 
-  #charge(bytes: number): void {
+  #charge(position: number, bytes: number): void {
     this.#pendingBytes += bytes;
-    this.#responses.bytes += bytes;
+    this.#responses.add(this.#databases[position], bytes);
   }
 }
 
-/** Subscriptions may use only half of the budget, so that they cannot block prepared statements. */
-function requireSpace(kept: ByteBudget, bytes: number): void {
+/**
+ * A database's subscriptions may use only half of what the other databases leave, so that they cannot block prepared
+ * statements or other databases.
+ */
+function requireSpace(kept: SharedBudget, wanted: ReadonlyMap<string, number>): void {
   const value = Math.floor(kept.bytesMax / 2);
-  if (kept.bytes + bytes <= value) return;
-  const message = `Cannot subscribe: the SQL and values of open connections would exceed ${value} bytes; ` +
+  const used = wanted.values().reduce((sum, bytes) => sum + bytes, kept.bytes);
+  const own = wanted.entries().reduce((sum, [database, bytes]) => sum + kept.heldBy(database) + bytes, 0);
+  if (isWithinFairShare(kept.bytesMax, used - 1, own)) return;
+  const message =
+    `Cannot subscribe: the SQL and values of open connections would exceed their share of at most ${value} bytes; ` +
     `use smaller parameters or another node${orRaiseMemory(kept)}`;
   throw new NodeError("queue_full", message, { limit: { name: "keptBytesMax", value } });
 }

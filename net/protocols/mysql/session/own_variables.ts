@@ -21,8 +21,8 @@ export class OwnVariables {
    */
   foundRows: number | bigint = 0;
 
-  constructor(memory: ClientMemory) {
-    this.#kept = new Kept(memory);
+  constructor(memory: ClientMemory, currentDatabase: () => string) {
+    this.#kept = new Kept(memory, currentDatabase);
   }
 
   /** @param name the lowercase name without the `@` */

@@ -9,7 +9,7 @@ import type { ServerFacts } from "../sql/sql_writer.ts";
 import { PreparedStatements } from "./prepared_statements.ts";
 
 Deno.test("a connection holds as many prepared statements as in MySQL, and then fails with its error", () => {
-  const statements = new PreparedStatements(new Kept(new ClientMemory()));
+  const statements = new PreparedStatements(new Kept(new ClientMemory(), () => "main"));
   let count = 0;
   try {
     for (;;) {
@@ -23,7 +23,7 @@ Deno.test("a connection holds as many prepared statements as in MySQL, and then 
 
 Deno.test("a long parameter arrives whole or fails its execution, and its memory is released", () => {
   const memory = new ClientMemory({ ...LIMITS, keptBytesMax: 10_000 });
-  const statements = new PreparedStatements(new Kept(memory));
+  const statements = new PreparedStatements(new Kept(memory, () => "main"));
   const statement = new PreparedStatement("SELECT ?", { database: "main" } as ServerFacts);
   throws(() => statements.add(statement, LIMITS.parametersPerStatementMax + 1), { number: 1390 });
   const id = statements.add(statement, 1);

@@ -12,8 +12,9 @@ import {
   writeResultFacts,
 } from "../../../common/call_messages.ts";
 import { FRAME_HEAD_BYTES_MAX, frameAround, Opcode } from "../../../common/websocket_frames.ts";
-import { bodyLength, type HttpResponse } from "../http_message.ts";
+import { bodyLength, type HttpRequest, type HttpResponse } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
+import { chargedDatabase } from "../charged_database.ts";
 
 /** A body up to this size goes before longer ones. */
 export const SHORT_BYTES_MAX = 16 * 1024;
@@ -39,6 +40,7 @@ interface Outgoing {
 interface LongResponse extends Outgoing {
   /** The chunks that have not been sent, last first. */
   readonly body: Uint8Array[];
+  readonly database: string;
   length: number;
 }
 
@@ -77,20 +79,26 @@ export class ResponseQueue {
     this.#addShort({ kind, id, status: 0, body: [], length: 0, committedMs: undefined, facts: undefined });
   }
 
-  addResponse(id: number, { status, body: given, committedMs, facts }: HttpResponse): void {
+  addResponse(
+    request: Pick<HttpRequest, "path" | "headers"> & { readonly id: number },
+    { status, body: given, committedMs, facts }: HttpResponse,
+  ): void {
+    const { id } = request;
     const body = given as Body;
     const kind = facts === undefined ? EntryKind.response : EntryKind.result;
     const length = bodyLength(body) + (facts === undefined ? 0 : RESULT_FACTS_BYTES);
     const response = { kind, id, status, body, length, committedMs, facts };
     if (length <= SHORT_BYTES_MAX || facts !== undefined) return this.#addShort(response);
     const chunks = body.map((part) => typeof part === "string" ? ASCII.encode(part) : part);
-    this.#long.set(id, { ...response, body: chunks.reverse() });
-    this.#metrics.responses.bytes += response.length;
+    const database = chargedDatabase(request);
+    this.#long.set(id, { ...response, body: chunks.reverse(), database });
+    this.#metrics.responses.add(database, response.length);
   }
 
   /** Discards the rest of a long response. */
   drop(id: number): void {
-    this.#metrics.responses.bytes -= this.#long.get(id)?.length ?? 0;
+    const response = this.#long.get(id);
+    if (response !== undefined) this.#metrics.responses.add(response.database, -response.length);
     this.#long.delete(id);
   }
 
@@ -148,7 +156,7 @@ export class ResponseQueue {
       if (chunk.length > missing) chunks.push(chunk.subarray(missing));
     }
     response.length -= length;
-    this.#metrics.responses.bytes -= length;
+    this.#metrics.responses.add(response.database, -length);
     this.#long.delete(id);
     if (response.length === 0) return { ...response, body, length };
     this.#long.set(id, response);

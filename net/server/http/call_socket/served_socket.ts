@@ -217,7 +217,7 @@ export class ServedSocket {
     const { requests: budget } = this.#deps.metrics.memory;
     budget.bytes -= overheadOf(request) + (--message.callCount === 0 ? message.bytes : 0);
     this.#running.remove(request.id);
-    if (!request.aborted) this.#responses.addResponse(request.id, response);
+    if (!request.aborted) this.#responses.addResponse(request, response);
     this.#flush();
     if (this.#responses.shortCount >= RESPONSES_PER_WRITE) this.#startWriting?.();
   }

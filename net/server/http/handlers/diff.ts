@@ -13,7 +13,10 @@ export async function diff(exchange: Exchange): Promise<HttpResponse> {
   const { limit, ...body } = await exchange.body(DiffRequestBody);
   const response = await compare(exchange, body, { rowsMax: limit, format: exchange.format });
   await response.rest.return?.();
-  const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
+  const rejection = exchange.deps.metrics.responses.queryRejection(
+    exchange.database,
+    response.fields.bytes.length,
+  );
   if (rejection !== undefined) throw rejection;
   return { status: 200, headers: exchange.headers(), body: spliceFields(response.fields, sidesOf(response)) };
 }

@@ -37,7 +37,11 @@ export async function subscribe(exchange: Exchange): Promise<HttpResponse> {
   }));
   const results = new LatestResults(exchange.node, requests, exchange.deps.metrics.memory);
   return exchange.deps.streams.respond(exchange, {
-    next: async () => (await results.take())?.map(toEvent),
+    next: async () =>
+      (await results.take())?.map((taken) => ({
+        ...toEvent(taken),
+        database: requests[taken[0]]!.database,
+      })),
     close: results.close,
   });
 }

@@ -143,13 +143,13 @@ Deno.test("unread results count toward the response budget, and a result that do
     const unread = await open(fixture, "/v1/live", { subscriptions: [large] });
     await fixture.until(() => responses.bytes > 100_000);
     const heldByOthers = LIMITS.responsesBytesMax / 2 - 150_000;
-    responses.bytes += heldByOthers;
+    responses.add("main", heldByOthers);
     const response = await open(fixture, "/v1/live", {
       subscriptions: [large, { database: "main", ...COUNT }],
     });
     const [failed, small] = await readEvents(response, 2);
     assert.deepEqual([failed.error.code, small.rows], ["queue_full", [[0]]]);
-    responses.bytes -= heldByOthers;
+    responses.add("main", -heldByOthers);
     await Promise.all([close(unread), close(response)]);
   }));
 
@@ -172,12 +172,12 @@ Deno.test("the SQL and values of open streams count toward the node's memory bud
     const { kept } = fixture.metrics.memory;
     const query = { sql: "SELECT length(?)", params: ["x".repeat(10_000)] };
     const heldByOthers = LIMITS.keptBytesMax / 2 - 15_000;
-    kept.bytes += heldByOthers;
+    kept.add("main", heldByOthers);
     const first = await open(fixture, QUERY, query);
     assert.match(await bodyText(await open(fixture, QUERY, query)), /queue_full/);
     await close(first);
     await close(await open(fixture, QUERY, query));
-    kept.bytes -= heldByOthers;
+    kept.add("main", -heldByOthers);
   }));
 
 Deno.test("a subscription that resumes beyond the log receives the current result", () =>

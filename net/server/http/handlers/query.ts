@@ -61,7 +61,10 @@ export function handleQuery(exchange: Exchange, request: QueryRequest): MaybePro
 }
 
 function respond(exchange: Exchange, request: QueryRequest, response: QueryResponse): HttpResponse {
-  const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
+  const rejection = exchange.deps.metrics.responses.queryRejection(
+    request.database,
+    response.fields.bytes.length,
+  );
   if (rejection !== undefined) throw rejection;
   const { fields: { bytes }, index } = response;
   if (exchange.request.repeated !== undefined && bytes.length <= SHORT_BYTES_MAX) {

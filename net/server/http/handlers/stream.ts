@@ -30,7 +30,10 @@ export async function stream(exchange: Exchange): Promise<HttpResponse> {
   let body: ResponseBody;
   try {
     const response = await exchange.node.query(request);
-    const rejection = exchange.deps.metrics.responses.queryRejection(response.fields.bytes.length);
+    const rejection = exchange.deps.metrics.responses.queryRejection(
+      request.database,
+      response.fields.bytes.length,
+    );
     if (rejection !== undefined) throw rejection;
     body = [response.fields.bytes, lastLine(response)];
   } catch (error) {
@@ -47,6 +50,7 @@ export async function stream(exchange: Exchange): Promise<HttpResponse> {
 
 async function* spooledLines({ node, deps }: Exchange, request: QueryRequest): AsyncGenerator<Uint8Array> {
   const { clock, metrics: { responses } } = deps;
+  const { database } = request;
   const signal = new Abort();
   const abort = (): void => signal.abort();
   request.signal?.addEventListener("abort", abort);
@@ -58,7 +62,7 @@ async function* spooledLines({ node, deps }: Exchange, request: QueryRequest): A
     const response = await running;
     const { bytes, spooled } = response.fields;
     yield bytes;
-    if (spooled !== undefined) yield* spooledParts(spooled, { node, responses, signal, clock });
+    if (spooled !== undefined) yield* spooledParts(spooled, { node, responses, database, signal, clock });
     yield lastLine(response);
   } catch (error) {
     if (!(error instanceof NodeError) || signal.aborted) throw error;

@@ -28,6 +28,7 @@ import type { HttpMetrics } from "../metrics.ts";
 import { ChunkedBody, LengthBody } from "./request_body.ts";
 import { type ResponseFacts, writeResponse } from "./response_writer.ts";
 import { attempt, type MaybePromise } from "../../../../core/base/async/maybe_promise.ts";
+import { chargedDatabase } from "../charged_database.ts";
 
 /** The limits for one connection. The defaults are in core/base/limits/requests.ts. */
 export interface ConnectionLimits {
@@ -170,12 +171,8 @@ export class HttpConnection implements ServedConnection {
       response.body.length === undefined;
     const isShed = this.#isShed() || this.#isCrowded();
     const closes = head.wantsClose || endsStream || isShed || this.#isDraining || !request.isBodyRead;
-    await this.#send(response, {
-      version: head.version,
-      isHead: head.method === "HEAD",
-      closes,
-      date: this.#deps.date,
-    });
+    const facts = { version: head.version, isHead: head.method === "HEAD", closes, date: this.#deps.date };
+    await this.#send(response, facts, chargedDatabase(request));
     this.io.onEnded = undefined;
     if (!closes) return true;
     if (!request.isBodyRead) await this.io.linger(UNWANTED_BODY_MS, UNWANTED_BODY_BYTES);
@@ -287,10 +284,10 @@ export class HttpConnection implements ServedConnection {
     });
   }
 
-  async #send(response: HttpResponse, facts: ResponseFacts): Promise<void> {
+  async #send(response: HttpResponse, facts: ResponseFacts, database?: string): Promise<void> {
     const { metrics, clock } = this.#deps;
     const bytes = isStream(response.body) ? 0 : bodyLength(response.body);
-    metrics.responses.bytes += bytes;
+    metrics.responses.add(database, bytes);
     try {
       const written = writeResponse(this.io, response, facts);
       // Record the response time before awaiting the write. Any further delay depends on how fast the client
@@ -298,7 +295,7 @@ export class HttpConnection implements ServedConnection {
       if (response.committedMs !== undefined) metrics.writeResponseMs += clock.nowMs() - response.committedMs;
       await written;
     } finally {
-      metrics.responses.bytes -= bytes;
+      metrics.responses.add(database, -bytes);
     }
   }
 

@@ -14,11 +14,11 @@ export type AnyTables = { readonly [table: string]: SqlRow };
 
 export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<QueryOptions, "integers"> {
   /**
-   * A stored `position`, or a log index. With 0, the feed starts with every existing row as an insert.
+   * A stored `position`, or a log index. A position from another cluster causes a reset. With 0, the feed starts with every existing row as an insert.
    * Default: the current index.
    */
   readonly after?: string | number | undefined;
-  /** The `history` that came with `after`. If the database is now in another cluster, the feed starts with a reset. */
+  /** The `history` that came with `after`. Only a log index, or a position that does not end in `@HISTORY`, needs it. */
   readonly history?: string | undefined;
   /**
    * Reads as a named consumer, whose position the cluster stores. A batch is acknowledged when you ask for the
@@ -36,7 +36,7 @@ export interface ChangesOptions<Tables = AnyTables> extends CallOptions, Pick<Qu
 }
 
 interface InHistory {
-  /** Identifies the Raft log that the position refers to. Store both. */
+  /** Identifies the Raft log that the position refers to. The position includes it. */
   readonly history?: string | undefined;
 }
 
@@ -63,9 +63,9 @@ export interface ChangeReset extends InHistory {
   readonly op: "reset";
   /**
    * `schema`: a table was created, dropped or altered. `replaced`: the database was restored, rolled back or
-   * re-created. `expired`: no node has the history anymore.
+   * re-created. `expired`: no node has the history anymore. `too_large`: a change does not fit in a response.
    */
-  readonly reason: "schema" | "replaced" | "expired";
+  readonly reason: "schema" | "replaced" | "expired" | "too_large";
   readonly index: number;
   readonly position: string;
 }
@@ -135,21 +135,22 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
    */
   async *batches(): AsyncGenerator<ChangeBatch<Tables>, void, undefined> {
     const { after, consumer, until, follow = true, signal = new AbortController().signal } = this.#options;
-    let position = after === undefined ? undefined : String(after);
+    let { position, history = this.#options.history } = splitPosition(after);
     let lastIndex = until;
     let repeatsLeft = consumer === undefined ? 0 : after === undefined ? 1 : 2;
     // The first request does not wait, so that the starting position is known before a node can fail. Only that
     // request reports an unreachable cluster.
     for (let isFirst = true; !signal.aborted; isFirst = false) {
-      const batch = await this.#next(position, isFirst, follow && !isFirst);
+      const batch = await this.#next({ after: position, history }, follow && !isFirst);
       if (batch === undefined) continue;
       // A partial position continues an earlier difference. A consumer may first repeat two: one up to its stored
       // position, and an unacknowledged one. Only other responses show the current index.
       const isCurrent = /^\d*$/.test(position ?? "") && repeatsLeft <= 0;
       if (!follow && isCurrent) lastIndex ??= batch.index;
+      const next = splitPosition(batch.position);
       // A reset into another history can have the same position.
-      if (batch.position !== position || batch.changes.length > 0) yield batch;
-      position = batch.position;
+      if (next.position !== position || batch.changes.length > 0) yield batch;
+      ({ position, history } = next);
       if (batch.more) continue;
       repeatsLeft--;
       if (batch.index >= (lastIndex ?? Infinity)) {
@@ -164,16 +165,12 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
 
   /** Returns undefined if the request was aborted or should be repeated. */
   async #next(
-    after: string | undefined,
-    isFirst: boolean,
+    from: Pick<ChangesOptions, "after" | "history">,
     isFollowing: boolean,
   ): Promise<ChangeBatch<Tables> | undefined> {
     const { signal = new AbortController().signal } = this.#options;
     try {
-      // Later positions need no history ID, because a client stays with one cluster or fleet.
-      return await (isFirst
-        ? this.#request({ after, history: this.#options.history }, false)
-        : this.#request({ after }, isFollowing));
+      return await this.#request(from, isFollowing);
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!isFollowing || !isWalraftError(error) || error.retry === "never") throw error;
@@ -220,9 +217,22 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
   }
 }
 
+/** The client yields positions as `POSITION@HISTORY`, but HTTP has a field for each part. */
+function splitPosition(
+  given: string | number | undefined,
+): { position: string | undefined; history: string | undefined } {
+  const text = given === undefined ? undefined : String(given);
+  const at = text?.indexOf("@") ?? -1;
+  if (text === undefined || at < 0) return { position: text, history: undefined };
+  return { position: text.slice(0, at), history: text.slice(at + 1) };
+}
+
 function toBatch(response: Json, asBigint: boolean): ChangeBatch {
-  const { start, position, index, more } = response as unknown as ChangeBatch;
+  const { index, more } = response as unknown as ChangeBatch;
   const history = typeof response.history === "string" && { history: response.history };
+  const withHistory = (position: unknown): string => `${position}${history ? `@${history.history}` : ""}`;
+  const position = withHistory(response.position);
+  const start = response.start === undefined ? undefined : withHistory(response.start);
   const reason = response.reset as ChangeReset["reason"] | undefined;
   if (reason !== undefined) {
     return {
@@ -243,6 +253,7 @@ function toBatch(response: Json, asBigint: boolean): ChangeBatch {
       key: toRow(change.key),
       old: toRow(change.old),
       new: toRow(change.new),
+      position: withHistory(change.position),
       ...history,
     }) as RowChange
   );

@@ -12,13 +12,18 @@ Deno.test("a position from another history causes a reset, even if this log has 
       );
     await db.execute("INSERT INTO t VALUES (1)");
     const [first] = await Array.fromAsync(db.changes({ after: 0, follow: false }));
-    const { position: after, history } = first!;
+    const { position, history } = first!;
     ok(history !== undefined);
+    const after = position.replace(`@${history}`, "");
+    deepStrictEqual(await read({ after: `${after}@another` }), ["replaced"]);
+    deepStrictEqual(await read({ after: position, history: "another" }), []);
     deepStrictEqual(await read({ after, history: "another" }), ["replaced"]);
     await db.consumers.create("search");
     const { index } = await db.execute("INSERT INTO t VALUES (2)");
 
-    deepStrictEqual(await read({ after, history }), ["insert"]);
+    for (const stored of [{ after: position }, { after, history }, { after }]) {
+      deepStrictEqual(await read(stored), ["insert"]);
+    }
     deepStrictEqual(await read({ after, history: "another" }), ["replaced"]);
     deepStrictEqual(await read({ after: 0, history: "another" }), ["insert", "insert"]);
     for await (const reset of db.changes({ after: index, history: "another", consumer: "search" })) {

@@ -63,3 +63,36 @@ Deno.test("a leader counts forwarded requests against its --memory", async () =>
   // The second request fits only if the first one released its bytes.
   deepStrictEqual([(await insert(5 * MIB)).status, (await insert(5 * MIB)).status], [200, 200]);
 });
+
+Deno.test("under --memory, the change feed sends a row that exceeds a result's share, or else a reset", async () => {
+  await using cluster = await ProcessCluster.start(1, BUDGET);
+  const { url } = cluster.nodes[0]!;
+  const db = connect(url).database("main");
+  await db.execute("CREATE TABLE file (name TEXT, data BLOB)");
+  const read = (after?: number): Promise<string[]> =>
+    Array.fromAsync(
+      db.changes({ consumer: "copy", after, follow: false }),
+      (change) => change.op === "reset" ? change.reason : change.op,
+    );
+  await read();
+  const { index } = await db.execute("INSERT INTO file VALUES ('a', zeroblob(7000000))");
+  deepStrictEqual(await read(), ["insert"]);
+  const renamed = await db.execute("UPDATE file SET name = 'b'");
+  const events = await fetch(`${url}/v1/databases/main/changes?after=${index}&until=${renamed.index}`, {
+    headers: { accept: "text/event-stream" },
+  });
+  match((await events.text()).slice(0, 200), /"op":"update"/);
+  deepStrictEqual(await read(), ["update"]);
+
+  // JSON needs six bytes for each of these characters.
+  await db.execute("UPDATE file SET data = printf('%.*c', 6000000, char(1))");
+  deepStrictEqual(await read(), ["too_large"]);
+  deepStrictEqual(await read(0), ["too_large"]);
+  await db.execute("INSERT INTO file VALUES ('later', NULL)");
+  deepStrictEqual(await read(), ["insert"]);
+
+  // SQLite does not build a trailing zeroblob in memory, so it can store a row that it cannot read.
+  await db.execute("INSERT INTO file VALUES ('huge', zeroblob(40000000))");
+  deepStrictEqual(await read(), ["too_large"]);
+  db.close();
+});

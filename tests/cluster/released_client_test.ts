@@ -2,7 +2,7 @@
 import { deepEqual, ok, rejects } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { LAST_RELEASE, testReleases } from "./older_program.ts";
-import { ProcessCluster } from "./process_cluster.ts";
+import { PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 
 // deno-lint-ignore no-explicit-any walraft/no-any -- the module's types belong to another version
 type OldModule = any;
@@ -69,3 +69,56 @@ testReleases("the last release's client works with current nodes", [LAST_RELEASE
   // This comes last, because the feed's history would stop the checkpoint above.
   await useChangeFeed(released.connect(urls).database("feed"));
 });
+
+/** Reads the feed one change at a time, and returns the inserted values or reset reasons, and the last change. */
+async function readFeed(db: OldModule, options: object): Promise<{ seen: unknown[]; last: OldModule }> {
+  const changes: OldModule[] = await Array.fromAsync(db.changes({ follow: false, limit: 1, ...options }));
+  return { seen: changes.map((change) => change.reason ?? change.new.a), last: changes.at(-1) };
+}
+
+testReleases(
+  "both releases' clients read the change feed of a mixed cluster",
+  [LAST_RELEASE],
+  async (release) => {
+    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"], release.program);
+    const added = cluster.addNode();
+    added.program = PRESENT_PROGRAM;
+    added.start();
+    await cluster.ready();
+    const released: OldModule = await import(`${release.directory}/net/client/mod.ts`);
+    const writer = connect(cluster.nodes[0]!.url).database("main");
+    await writer.execute("CREATE TABLE t (a)");
+    await writer.consumers.create("history");
+    await writer.execute("INSERT INTO t VALUES (1), (2), (3)");
+    const readers: OldModule[][] = [released.connect, connect].map((each) =>
+      cluster.nodes.map(({ url }) => each(url, { discover: false }).database("main"))
+    );
+    const [oldReaders, newReaders] = readers as [OldModule[], OldModule[]];
+    for (const first of readers.flat()) {
+      deepEqual((await readFeed(first, { after: 0 })).seen, [1, 2, 3]);
+      const [{ position, history }] = await Array.fromAsync(
+        first.changes({ after: 0, follow: false }),
+      ) as OldModule;
+      // An upgraded program continues on any node, with whatever it has stored.
+      for (const next of oldReaders.includes(first) ? readers.flat() : newReaders) {
+        deepEqual((await readFeed(next, { after: position })).seen, [2, 3]);
+        deepEqual((await readFeed(next, { after: position, history })).seen, [2, 3]);
+      }
+    }
+    for (const db of newReaders) {
+      const { position, history } = (await readFeed(db, { after: 0 })).last;
+      deepEqual((await readFeed(db, { after: position.replace(history, "another") })).seen, ["replaced"]);
+    }
+    for (const [at, db] of readers.flat().entries()) {
+      const { position: after } = (await readFeed(db, { after: 0 })).last;
+      const feed = db.changes({ after })[Symbol.asyncIterator]();
+      for (const value of [10 * at + 10, 10 * at + 11]) {
+        const next = feed.next();
+        await writer.execute("INSERT INTO t VALUES (?)", [value]);
+        deepEqual((await next).value.new, { a: value });
+      }
+      await feed.return();
+    }
+    for (const db of [writer, ...readers.flat()]) db.close();
+  },
+);

@@ -1,6 +1,7 @@
 import { FIRST_PLACE, formatPosition, parsePosition } from "../../sql/changes/change_position.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
+import { bufferLimits } from "../../base/resources/buffer_limits.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import { fromBytes } from "../../codec/frames.ts";
 import type { GroupOptions } from "../../group/group_options.ts";
@@ -9,8 +10,9 @@ import type { Database, View } from "../../pages/database.ts";
 import type { ChangesRequest, ChangesResponse, ResetReason } from "../../service/changes.ts";
 import type { ChangesPart } from "../../sql/changes/change_reader.ts";
 import { encodeChanges } from "../../sql/changes/encode_changes.ts";
+import { ResultCode } from "../../sql/engine.ts";
 
-interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store"> {
+interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store" | "memory"> {
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "read">;
 }
@@ -20,6 +22,8 @@ interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store"> {
  * that they are scheduled like short queries.
  */
 const FEW_VERSIONS = 32;
+/** By default, the TypeScript client accepts a response of 128 MiB. */
+const RESPONSE_BYTES_MAX = 127 * 1024 * 1024;
 
 /** See `Changes.readChanges`. */
 export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest): Promise<ChangesResponse> {
@@ -50,27 +54,38 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
   const isUnchanged = from > 0 && lastChangeAt(database, viewIndexOf(database, to)) <= from;
   // With a table filter, the job runs anyway in order to reject unknown names.
   if (isUnchanged && tables === undefined) return { ...nothing, position: `${to}`, index: to, isUnchanged };
+  const bytesMax = Math.min(RESPONSE_BYTES_MAX, bufferLimits(deps.memory).responsesBytesMax);
   const newer = database.openView(viewIndexOf(database, to));
   const older = from === 0 ? undefined : database.openView(viewIndexOf(database, from));
   try {
     const { bytes } = await pool.read(newer, {
       kind: "changes",
       sql: older !== undefined && versionsBetween(older, newer) <= FEW_VERSIONS ? "few changes" : "changes",
-      changes: { from, to, place: partial?.place, tables, changesMax, olderIndex: older?.index },
+      changes: { from, to, place: partial?.place, tables, changesMax, bytesMax, olderIndex: older?.index },
       otherViews: older && [older],
       ...{ parameters: [], rowShape: "arrays", format, deadlineMs, signal, tokenId },
     });
-    const { fields, next: place, isSchemaChanged } = fromBytes(bytes) as ChangesPart;
+    const { fields, next: place, isSchemaChanged, isTooLarge } = fromBytes(bytes) as ChangesPart;
     if (isSchemaChanged) return reset("schema", to);
+    if (isTooLarge) return reset("too_large", to);
     const position = formatPosition(place ? { from, partial: { to, place } } : { from: to });
     const start = isUnchanged
       ? undefined
       : formatPosition({ from, partial: partial ?? { to, place: FIRST_PLACE } });
     return { fields, start, position, index: to, hasMore: Boolean(place), isUnchanged };
+  } catch (error) {
+    if (isRowTooLarge(error)) return reset("too_large", to);
+    throw error;
   } finally {
     older?.close();
     newer.close();
   }
+}
+
+/** Whether SQLite could not load a row. A node with more memory, or an uploaded file, can have stored such a row. */
+function isRowTooLarge(error: unknown): boolean {
+  const code = error instanceof NodeError ? error.details.sqlite_code : undefined;
+  return code === ResultCode.noMemory || code === ResultCode.tooBig;
 }
 
 function requireOrder(from: LogIndex, to: LogIndex, until: LogIndex, current: LogIndex): void {

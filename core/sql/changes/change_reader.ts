@@ -24,6 +24,8 @@ export interface ChangesTask {
   /** Defaults to all tables. */
   readonly tables?: readonly string[] | undefined;
   readonly changesMax: number;
+  /** The maximum encoded size of a part. Default: no limit. */
+  readonly bytesMax?: number | undefined;
 }
 
 export interface ChangesPart {
@@ -33,6 +35,8 @@ export interface ChangesPart {
   readonly next?: ChangePlace | undefined;
   /** If true, a table was created, dropped or altered, and there are no changes. */
   readonly isSchemaChanged: boolean;
+  /** If true, the part exceeded `bytesMax`, and there are no changes. */
+  readonly isTooLarge?: boolean | undefined;
 }
 
 export interface DatabaseState {
@@ -97,7 +101,9 @@ export class ChangeReader {
     if (next === undefined && changes.length > 0) changes.push({ ...changes.pop()!, position: `${task.to}` });
     if (next !== undefined && listed !== undefined) this.#unfinished.set(key, listed);
     else this.#unfinished.delete(key);
-    return { fields: encodeChanges(changes, format), next, isSchemaChanged: false };
+    const fields = encodeChanges(changes, format);
+    if (fields.bytes.length <= (task.bytesMax ?? Infinity)) return { fields, next, isSchemaChanged: false };
+    return { fields: encodeChanges([], format), isSchemaChanged: false, isTooLarge: true };
   }
 
   #list(states: ComparedStates, file: BtreeFile, tables: readonly FeedTable[]): TouchedTrees | undefined {

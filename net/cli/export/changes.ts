@@ -23,7 +23,7 @@ export const CHANGES = clientCommand({
       kind: "text",
       name: "history",
       value: "ID",
-      help: "history ID that was printed with the position; one from another cluster causes a reset",
+      help: "history ID of a position that does not end in @ID; one from another cluster causes a reset",
     },
     {
       kind: "text",
@@ -43,7 +43,7 @@ export const CHANGES = clientCommand({
   notes:
     `Inserted rows are marked +, deleted rows -, and updated rows ~. The output is the net difference, so a row
 that was written several times may appear only once. After a reset, a copy of the data must be read again at
-the given index. The position and history ID for the next run are printed to standard error.`,
+the given index. The position for the next run is printed to standard error.`,
   read({ until, ...given }) {
     if (given.after === undefined && given.consumer === undefined && !given.follow) {
       throw new UsageError("Specify --after POSITION for earlier changes, or --follow for new ones");
@@ -67,15 +67,14 @@ the given index. The position and history ID for the next run are printed to sta
       integers: "bigint",
       signal,
     });
-    let [position, lastHistory] = [after, history];
+    let position = after === undefined || history === undefined || after.includes("@")
+      ? after
+      : `${after}@${history}`;
     for await (const batch of feed.batches()) {
       output.stdout(batch.changes.map(json ? toJson : toText).join(""));
-      [position, lastHistory] = [batch.position, batch.history];
+      position = batch.position;
     }
     if (position !== undefined && consumer === undefined) {
-      if (lastHistory !== undefined) {
-        output.stderr(`To detect a restore into another cluster, add --history ${lastHistory}\n`);
-      }
       output.stderr(`To continue, pass --after ${position}\n`);
     }
     return signal.aborted && !follow ? EXIT.interrupted : EXIT.ok;
@@ -103,6 +102,7 @@ const RESET_REASONS = {
   schema: "a table was created, dropped or altered",
   replaced: "the database was created, restored or rolled back",
   expired: "the history has expired",
+  too_large: "a change does not fit in a response",
 };
 
 const DIFF_CHANGES = { insert: "added", update: "changed", delete: "removed" } as const;

@@ -73,5 +73,5 @@ Deno.test("walraft changes sends and prints the history ID", async () => {
     "old",
   );
   assert.match(out, /^reset at index 7/);
-  assert.match(err, /add --history new\nTo continue, pass --after 7\n$/);
+  assert.match(err, /^To continue, pass --after 7@new\n$/);
 });

@@ -23,6 +23,8 @@ export interface ServerEvent {
 
 /** Supplies the events of one stream. */
 export interface EventProducer {
+  /** See `PendingResponses.changesRejection`. */
+  readonly isChangeFeed?: boolean;
   /**
    * Resolves with the next events, or with undefined to end the stream. It is called only after the previous
    * events were written to the socket, so a slow client slows down its producer. A rejection ends the stream
@@ -196,7 +198,9 @@ class EventStream implements AsyncIterator<Uint8Array> {
       const chunk = encodeEvents(events);
       // Producers combine only short events.
       const database = events[0]!.database ?? chargedDatabase(this.#exchange.request);
-      const rejection = this.#responses.queryRejection(database, chunk.length);
+      const rejection = this.#producer.isChangeFeed
+        ? this.#responses.changesRejection(database, chunk.length)
+        : this.#responses.queryRejection(database, chunk.length);
       if (rejection === undefined) this.#setChunk(chunk, database);
       else this.fail(rejection);
     } catch (error) {

@@ -50,6 +50,14 @@ export class PendingResponses extends SharedBudget {
   }
 
   /**
+   * Like `queryRejection`, for a response that the client cannot make smaller. It fits whenever a quarter of the budget
+   * would, so a retry succeeds once slow clients have read their responses.
+   */
+  changesRejection(database: string, bytes: number): NodeError | undefined {
+    return this.queryRejection(database, Math.min(bytes, Math.floor(this.bytesMax / 4)));
+  }
+
+  /**
    * The results of writes cannot be rejected, so a database can exceed its share. The excess of one database does not
    * count against the others.
    */

@@ -1,5 +1,5 @@
 /** Tests that text sorts by its declared collation. The expected orders come from MySQL 8. */
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { PacketClient } from "./packet_client.ts";
@@ -98,6 +98,26 @@ Deno.test("the recorded order has a fixed format that stock SQLite accepts", asy
   database.exec(`${golden} INSERT INTO t VALUES ('a', 'b')`);
   strictEqual(database.prepare("SELECT b FROM t WHERE a = 'A'").get()!.b, "b");
 });
+
+Deno.test("an accent-sensitive collation has a fixed format, and survives SHOW CREATE TABLE", async () => {
+  const golden = Deno.readTextFileSync(new URL("accents_schema_1.sql", import.meta.url));
+  await withClient(async (client) => {
+    await client.run("CREATE TABLE t (a VARCHAR(9)) COLLATE utf8mb4_0900_as_ci");
+    strictEqual(`${await client.rows("SELECT sql FROM sqlite_schema")};\n`, golden);
+    await client.run("DROP TABLE t", (await client.rows("SHOW CREATE TABLE t"))[0]![1]!);
+    await client.run("INSERT INTO t VALUES ('é')");
+    deepStrictEqual(await client.rows("SELECT a LIKE '%e', a LIKE '%É' FROM t"), [["0", "1"]]);
+  });
+});
+
+Deno.test("stock SQLite evaluates the guards of a generated column", () =>
+  withClient(async (client) => {
+    await client.run("CREATE TABLE t (p DECIMAL(9,2), half DECIMAL(4,2) AS (p * 0.5))");
+    using database = new DatabaseSync(":memory:");
+    database.exec(`${await client.rows("SELECT sql FROM sqlite_schema")}; INSERT INTO t VALUES (4.35)`);
+    strictEqual(database.prepare("SELECT half FROM t").get()!.half, 2.18);
+    throws(() => database.exec("INSERT INTO t VALUES (200)"), /MySQL error 1264 \(22003\): Out of range/);
+  }));
 
 Deno.test("an index serves the first rows and the extremes, and returns what a sort returns for any text", async () => {
   const random = new SeededRandom(1);

@@ -89,7 +89,7 @@ Deno.test("ALTER TABLE and SHOW treat a temporary table like a permanent one, an
         await describe("t"),
       ];
       await client.run(
-        "ALTER TABLE t DROP b, CHANGE a n DECIMAL(3, 1) COMMENT 'x', RENAME KEY k TO by_n, AUTO_INCREMENT = 50",
+        "ALTER TABLE t DROP b, DROP g, CHANGE a n DECIMAL(3, 1) COMMENT 'x', RENAME KEY k TO by_n, AUTO_INCREMENT = 50",
         "ALTER TABLE t RENAME TO u",
       );
       return [...states, await describe("u")];

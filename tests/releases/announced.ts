@@ -98,6 +98,7 @@ export const REMOVED: readonly Removal[] = [
 
 /** Results that have changed. Each names the reference that shows the correct one. */
 export const CORRECTED: readonly Correction[] = [
+  { changelog: "An index made a MySQL query miss", reference: "MySQL", mysql: /\b(?:name|code)\b/ },
   {
     changelog: "Put each table rebuild in one transaction or batch",
     reference: "SQLite",

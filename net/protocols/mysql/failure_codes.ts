@@ -89,6 +89,9 @@ const SQLITE_WORDS: readonly (readonly [RegExp, Code])[] = [
 /** The prefix that walraft adds to SQLite's error messages. */
 const SQL_MESSAGE_PREFIX = /^(?:Statement \d+ of \d+: )?Cannot run the statement: /;
 
+/** Matches the failure of a guard in a check or generated column. See `sql/expressions/guards.ts`. */
+const GUARD_MESSAGE = /bad JSON path: '(MySQL error [^]*)'/;
+
 /** Converts any error thrown while reading or running a command to a MySQL error. */
 export function failureOf(error: unknown): MysqlFailure {
   if (error instanceof MysqlFailure) return error;
@@ -98,7 +101,8 @@ export function failureOf(error: unknown): MysqlFailure {
   const message = record.message.replace(SQL_MESSAGE_PREFIX, "");
   // Use the generic code so that drivers do not retry a write that may have committed.
   if (ERROR_CODES[record.code].mayHaveCommitted) return new MysqlFailure(...GENERAL, message);
-  return MysqlFailure.decode(message) ?? new MysqlFailure(number, state, message);
+  const guarded = GUARD_MESSAGE.exec(message)?.[1]?.replaceAll("''", "'");
+  return MysqlFailure.decode(guarded ?? message) ?? new MysqlFailure(number, state, message);
 }
 
 /** Whether a foreign key's RESTRICT action failed. It has the result code of a trigger or a function. */

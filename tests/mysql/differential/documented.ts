@@ -88,7 +88,6 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested, text) =>
       /CONCAT\(.* COLLATE /.test(text) && wrapped(tested, /^bin (?:\w\.)?data$/, "CAST($ AS CHAR)"),
   ],
-  "Non-ASCII letters": [withoutTextKeys],
   "Malformed values": [
     (tested) => replaced(tested, /(?<=^\d+)e(?=\d{3})/gi, () => "x"),
     (tested, text) =>
@@ -247,16 +246,6 @@ function differsInZeros({ expected, actual }: Comparison, text: string): boolean
     isSame(expected.result.rows.toSorted(), actual.result.rows.toSorted());
   return isPossible && "rows" in expected.result && !isReordered &&
     isSame(trimmed(expected), trimmed(actual));
-}
-
-function withoutTextKeys(tested: Comparison, text: string): Case | false {
-  const comparesColumn = /(?:name|code) (?:=|<>|<=>|IN)|(?:[=>]|\(SELECT) (?:\w\.)?(?:name|code)/.test(text);
-  const tables = tested.tables.map((table) => ({
-    ...table,
-    keys: table.keys.filter((key) => !/name|code/.test(key)),
-  }));
-  return comparesColumn && /[ÉИÜ]/.test(storedTexts(tested).join() + text) &&
-    { statement: tested.statement, tables };
 }
 
 function hasTrigger(tables: readonly Table[], pattern: RegExp): boolean {

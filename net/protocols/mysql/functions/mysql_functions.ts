@@ -16,7 +16,13 @@ import { PATTERN_FUNCTIONS, REGEXP_OPERATOR } from "./pattern_functions.ts";
 import { SCHEMA_FUNCTIONS } from "./schema_functions.ts";
 import { TEXT_FUNCTIONS } from "./text_functions.ts";
 import { VALUE_FUNCTIONS } from "./value_functions.ts";
-import { GENERAL_ORDER, LATIN1_ORDER, NOCASE_ORDER, UNICODE_ORDER } from "../values/collation.ts";
+import {
+  GENERAL_ORDER,
+  LATIN1_ORDER,
+  NOCASE_ORDER,
+  PLAIN_ORDERS,
+  UNICODE_ORDER,
+} from "../values/collation.ts";
 import { comparePrintedJson } from "../values/json.ts";
 import type { TextOrder } from "../values/types.ts";
 
@@ -27,10 +33,12 @@ export const COLLATION = `${PREFIX}nocase`;
 /** Like `COLLATION`, but with MySQL's order of punctuation. */
 export const UNICODE_COLLATION = `${PREFIX}unicode`;
 /** The name of the collation for each declared order. */
-export const ORDER_COLLATIONS: Readonly<Record<TextOrder, string>> = {
+export const ORDER_COLLATIONS: Readonly<Record<Exclude<TextOrder, "accents">, string>> = {
   general: `${PREFIX}general`,
   latin1: `${PREFIX}latin1`,
 };
+/** The prefix of the collations that also ignore accents. A `PlainOrder` follows it. */
+export const PLAIN_COLLATION = `${PREFIX}plain_`;
 /** The name of the collation that compares JSON values. */
 export const JSON_COLLATION = `${PREFIX}json`;
 /** The interval at which SLEEP() checks for cancellation. */
@@ -85,6 +93,7 @@ export const MYSQL_FUNCTIONS: AddedFunctions = new Map<
   [UNICODE_COLLATION, UNICODE_ORDER],
   [ORDER_COLLATIONS.general, GENERAL_ORDER],
   [ORDER_COLLATIONS.latin1, LATIN1_ORDER],
+  ...Object.entries(PLAIN_ORDERS).map(([order, added]) => [PLAIN_COLLATION + order, added] as const),
   [JSON_COLLATION, {
     compare: (bytes, a, aLength, b, bLength) =>
       comparePrintedJson(bytes.subarray(a, a + aLength), bytes.subarray(b, b + bLength)),

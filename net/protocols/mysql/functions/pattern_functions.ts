@@ -3,7 +3,7 @@ import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { AddedFunction } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { flag, type Functions, type Given, strict, textOf, wholeOf } from "./arguments.ts";
-import { foldCase } from "../values/collation.ts";
+import { foldCase, plainLetters, type PlainOrder } from "../values/collation.ts";
 import { type Match, RegularExpression } from "./regular_expression.ts";
 import { byteLetters, lengthOf, offsetOf } from "./text_functions.ts";
 
@@ -30,11 +30,15 @@ function rewritten(
   return isEscaped ? result + write(escape, false) : result;
 }
 
-/** Converts a LIKE pattern to a GLOB pattern. */
-export function globOf(pattern: string, escape: string): string {
+/**
+ * Converts a LIKE pattern to a GLOB pattern.
+ * @param variantsOf returns all the letters that a letter matches
+ */
+export function globOf(pattern: string, escape: string, variantsOf?: (letter: string) => string): string {
   return rewritten(pattern, escape, (letter, isWildcard) => {
     if (isWildcard) return letter === "%" ? "*" : "?";
-    return "*?[".includes(letter) ? `[${letter}]` : letter;
+    const variants = variantsOf?.(letter) ?? letter;
+    return variants !== letter || "*?[".includes(letter) ? `[${variants}]` : letter;
   });
 }
 
@@ -56,6 +60,11 @@ export const PATTERN_FUNCTIONS: Functions = {
   /** Returns a string with one character per byte. NUL is replaced, because GLOB would treat it as the end. */
   byte_letters: strict(1, "executor", ([bytes]) => byteLetters(bytes!).replaceAll("\0", "\u0100")),
   fold_case: strict(1, "executor", ([text]) => foldCase(textOf(text))),
+  plain_letters: strict(
+    2,
+    "executor",
+    ([text, order]) => plainLetters(textOf(text), textOf(order) as PlainOrder),
+  ),
   regexp_like: strict([2, 3], "executor", ([text, pattern, type], stop) => {
     return flag(expression(pattern!, text!, type).find(textOf(text), 0, stop) !== undefined);
   }),

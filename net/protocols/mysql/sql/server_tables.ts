@@ -62,7 +62,7 @@ const DATABASE_COLLATION = markedCollationSql((marker) =>
 );
 /** Each collation's name and ID, and whether it is its character set's default. */
 const COLLATIONS = `(VALUES ('${COLLATION}', 45, 'Yes'), ('${EXACT_COLLATION}', 46, ''),
-  ('${COLLATION_NAMES.unicode}', 224, ''), ('${COLLATION_NAMES.latin1}', 8, 'Yes'))`;
+  ('${COLLATION_NAMES.unicode}', 224, ''), ('${COLLATION_NAMES.latin1}', 8, 'Yes'), ('${COLLATION_NAMES.accents}', 305, ''))`;
 
 export const SERVER_TABLES: Readonly<Record<string, readonly [columns: Columns, from?: string]>> = {
   SCHEMATA: [{

@@ -232,7 +232,7 @@ Deno.test("statement forms that clients generate are translated", () => {
     toSqlite("INSERT INTO t SELECT CONCAT(1, 2) ON DUPLICATE KEY UPDATE a = IF(1, 2, 3)"),
     "INSERT INTO t SELECT '12' ON CONFLICT DO UPDATE SET a = iif(1, 2, 3)",
   );
-  strictEqual(toSqlite("SELECT shop.t.a FROM shop.t FOR UPDATE"), "SELECT main.t.a FROM main.t");
+  strictEqual(toSqlite("SELECT shop.t.a FROM shop.t FOR UPDATE"), "SELECT t.a FROM main.t");
   strictEqual(
     toSqlite(
       "/*!50001 CREATE ALGORITHM=MERGE */ /*!50013 DEFINER=`a`@`%` SQL SECURITY INVOKER */ /*!50001 VIEW v AS SELECT 1 */",

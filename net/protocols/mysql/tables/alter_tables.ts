@@ -28,6 +28,8 @@ import { DEPENDENTS, withDependents, withoutDependents } from "./dependents.ts";
 import type { ChangedTable } from "./retranslation.ts";
 import { atomically } from "./schema_transaction.ts";
 import type { ServerFacts } from "../sql/translate.ts";
+import { FAILING_CALL } from "../sql/expressions/guards.ts";
+import { tableText } from "../sql/definition/table_text.ts";
 
 const STATE = `SELECT s.type, s.name, s.sql, i."unique",
     (SELECT json_group_array(name) FROM pragma_index_info(s.name)) AS columns
@@ -59,24 +61,44 @@ export async function alterTables(
         change.kind === "rename table" && isSame(change.to, alteration.table ?? "")
       );
       const converts = alteration.changes.some(({ kind }) => kind === "convert");
-      const columns = alteration.changes.flatMap((change) =>
-        change.kind === "change column" ? [columnNameOf(change.column)] : []
+      const columns = new Map(
+        alteration.changes.flatMap((change) =>
+          change.kind === "change column" ? [[columnNameOf(change.column), change.name] as const] : []
+        ),
       );
-      const former = !isTemporary && (converts || columns.length > 0)
+      const former = !isTemporary && (converts || columns.size > 0)
         ? await retranslation.formerTypes(alteration.table!)
         : undefined;
       const name = await alterTable(runOnTable, alteration, database, isChecked, isSwapped);
       if (name === undefined || isTemporary || alteration.changes.length === 0) continue;
-      if (former !== undefined) await retranslation.ofExpressions(name, former, columns, converts);
+      const retyped = former === undefined
+        ? []
+        : await retranslation.ofExpressions(name, former, columns, converts);
+      if (former !== undefined || alteration.changes.some(({ kind }) => kind === "add column")) {
+        await requireComputable(run, await stateOf(run, name, database));
+      }
       const isNew = alteration.changes.some(({ kind }) => kind === "rename table");
       const renames = isNew ? constraintRenames(await stateOf(run, name, database), alteration.table!) : [];
       for (const statement of renames) await runPlanned(run, statement);
-      changed.push({ name, isNew, newColumns: alteration.changes.flatMap(newColumnOf) });
+      changed.push({ name, isNew, retyped, newColumns: alteration.changes.flatMap(newColumnOf) });
     }
     await retranslation.ofDependents(changed);
   }).catch((error) => {
     throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));
   });
+}
+
+/** Evaluates the guards of virtual columns for the stored rows, which a failing guard would make unreadable. */
+async function requireComputable(run: Run, { name, sql }: TableState): Promise<void> {
+  if (!sql.includes(FAILING_CALL)) return;
+  const counts = tableText(sql).columns
+    .filter(({ parts }) =>
+      parts.some(({ kind, text }) =>
+        kind === "GENERATED" && text.includes(FAILING_CALL) && !/\bSTORED\s*$/i.test(text)
+      )
+    )
+    .map((column) => `count(${quotedName(column.name)})`);
+  if (counts.length > 0) await run(`SELECT ${counts.join(", ")} FROM main.${quotedName(name)}`);
 }
 
 /** Returns the name that a change gives to a new or renamed column. */

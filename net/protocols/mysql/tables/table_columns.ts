@@ -255,7 +255,7 @@ function inView(column: Column, recorded: ViewColumn | undefined): Column {
   const type = typeOfDeclared(
     declared,
     collation === "insensitive" || collation === "sensitive" ? collation : "sqlite",
-    order === "general" || order === "latin1" ? order : undefined,
+    order === "general" || order === "latin1" || order === "accents" ? order : undefined,
   );
   const facts = { ...column, isMarked: stored?.isMarked !== false, isIndexed: stored?.isIndexed === true };
   // Prefer the type that SQLite reports, because ALTER TABLE may have changed it. If that type is generic,

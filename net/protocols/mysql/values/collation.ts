@@ -98,12 +98,13 @@ function latin1Weight(folded: string): string {
   return SWEDISH_WEIGHTS[folded.charCodeAt(0) - 0xe0] ?? folded;
 }
 
-function collation(weights: Weights): AddedCollation {
-  return { compare: comparison(weights), asciiRanks: weights.ranks };
+/** @param hasAccents whether accents break ties */
+function collation(weights: Weights, hasAccents = true): AddedCollation {
+  return { compare: comparison(weights, hasAccents), asciiRanks: weights.ranks };
 }
 
 /** Returns a comparison of UTF-8 strings. */
-function comparison({ ranks, keyOf }: Weights): AddedCollation["compare"] {
+function comparison({ ranks, keyOf }: Weights, hasAccents: boolean): AddedCollation["compare"] {
   /** The first code unit of each character's key. It is 0 until it is needed, and for an accent. */
   const firstUnits = new Uint16Array(0x10000);
   const firstUnit = (code: number): number =>
@@ -123,7 +124,7 @@ function comparison({ ranks, keyOf }: Weights): AddedCollation["compare"] {
         ];
         if (p !== q && p !== 0 && q !== 0) return p - q;
         const [x, y] = [foldedAt(bytes, a, aLength), foldedAt(bytes, b, bLength)];
-        return x === y ? 0 : compareUnits(keyOf(x), keyOf(y)) || compareUnits(x, y);
+        return x === y ? 0 : compareUnits(keyOf(x), keyOf(y)) || (hasAccents ? compareUnits(x, y) : 0);
       }
       const difference = ranks[left]! - ranks[right]!;
       if (difference !== 0) return difference;
@@ -134,6 +135,7 @@ function comparison({ ranks, keyOf }: Weights): AddedCollation["compare"] {
 
 const UNICODE = unicodeWeights(`${PUNCTUATION}0123456789`);
 const GENERAL = simpleWeights(generalWeight);
+const LATIN1 = simpleWeights(latin1Weight);
 /** The weights of the ASCII characters in the default order, and in every `TextOrder`. */
 export const ASCII_RANKS: Readonly<Record<"unicode" | "general", Uint8Array>> = {
   unicode: UNICODE.ranks,
@@ -147,7 +149,26 @@ export const UNICODE_ORDER: AddedCollation = collation(UNICODE);
 /** Sorts like `utf8mb4_general_ci`. */
 export const GENERAL_ORDER: AddedCollation = collation(GENERAL);
 /** Sorts like `latin1_swedish_ci`. */
-export const LATIN1_ORDER: AddedCollation = collation(simpleWeights(latin1Weight));
+export const LATIN1_ORDER: AddedCollation = collation(LATIN1);
+
+/** An order in which a comparison can ignore accents. */
+export type PlainOrder = "unicode" | "general" | "latin1";
+/** The collations in which strings that differ only in accents are equal. */
+export const PLAIN_ORDERS: Readonly<Record<PlainOrder, AddedCollation>> = {
+  unicode: collation(UNICODE, false),
+  general: collation(GENERAL, false),
+  latin1: collation(LATIN1, false),
+};
+
+/** Removes case and accents for LIKE, which compares one character at a time. So `ß` does not become `ss`. */
+export function plainLetters(text: string, order: PlainOrder): string {
+  return foldCase(text).replace(/(?![\0-\x7f])\p{L}/gu, (letter) => {
+    const base = order === "unicode"
+      ? withoutAccents(letter)
+      : (order === "general" ? generalWeight : latin1Weight)(letter);
+    return /^\p{L}$/u.test(base) ? foldCase(base) : letter;
+  });
+}
 
 /** Decodes a UTF-8 character of up to three bytes. Returns 0 for anything else. */
 function codeAt(bytes: Uint8Array, at: number, end: number): number {

@@ -12,9 +12,10 @@ export type Collation = "insensitive" | "sensitive" | "sqlite";
 
 /**
  * A case-insensitive order other than the default one, which follows MySQL's Unicode collations. `general` is the
- * order of the `_general_ci` collations, and `latin1` is the order of `latin1_swedish_ci`.
+ * order of the `_general_ci` collations, and `latin1` is the order of `latin1_swedish_ci`. `accents` is the default order
+ * under an `_as_ci` collation, which never ignores accents.
  */
-export type TextOrder = "general" | "latin1";
+export type TextOrder = "general" | "latin1" | "accents";
 
 /**
  * MySQL's coercibility levels. If strings have different collations, the string with the lowest level

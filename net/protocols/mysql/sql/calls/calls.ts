@@ -22,6 +22,7 @@ import { translateMatch } from "./full_text.ts";
 import { JSON_CALLS, withArrow } from "./json.ts";
 import { NUMBER_CALLS } from "./numbers.ts";
 import { TEXT_CALLS } from "./text.ts";
+import { guardedCall } from "./call_guards.ts";
 
 const FORMS: ReadonlyMap<string, CallForm> = new Map(Object.entries({
   ...CONTROL_CALLS,
@@ -65,7 +66,10 @@ function scalarCall(writer: SqlWriter, { name, values: nodes }: Call): Value {
     writer,
     name,
     values,
-    (own) => checkedResult(writer, name, own, form.translate(writer, checkedArguments(writer, name, own))),
+    (own) => {
+      const result = form.translate(writer, checkedArguments(writer, name, own));
+      return guardedCall(writer, name, own, checkedResult(writer, name, own, result));
+    },
   );
 }
 

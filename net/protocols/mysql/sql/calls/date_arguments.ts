@@ -13,6 +13,7 @@ import {
 } from "../../values/types.ts";
 import { convert } from "../expressions/conversions.ts";
 import { added, type Context, precomputed, type Value } from "../expressions/value.ts";
+import { guardedDate } from "../expressions/conversion_guards.ts";
 
 /** Matches the fraction after the seconds, but not the dots in `2026.01.02`. */
 const FRACTION = /(?::\d\d?|^\s*-?\d+)\.(\d{1,6})(?!\d*\.)/;
@@ -63,7 +64,9 @@ export function asDate(context: Context, value: Value): Value {
 export function asDateTime(context: Context, value: Value): Value {
   if (isSqliteDate(value) || hasDate(value.type)) return value;
   // walraft's functions and SQLite's both parse strings, and the portable conversion would only lose information.
-  if (context.isPortable && value.type.kind === "text" && value.constant === undefined) return value;
+  if (context.isPortable && value.type.kind === "text" && value.constant === undefined) {
+    return guardedDate(context, value, value, "datetime");
+  }
   return convert(context, value, { kind: "datetime", scale: timeScale(value) });
 }
 

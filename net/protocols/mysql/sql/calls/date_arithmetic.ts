@@ -28,6 +28,7 @@ import {
   timeScale,
 } from "./date_arguments.ts";
 import { computed } from "./scalar.ts";
+import { inexact } from "../expressions/guards.ts";
 
 /** To do arithmetic on a time, the SQL attaches the time to this arbitrary day and subtracts the day afterward. */
 const ANY_DAY = "'2000-01-01 00:00:00'";
@@ -58,7 +59,12 @@ export const DATE_ARITHMETIC_CALLS: CallForms = {
     if (!isWhole || !("micros" in length) || length.micros < MICROS) {
       return added(BIGINT, "timestampdiff", unit!, from!, to!);
     }
-    const sql = `(unixepoch(${to!.sql}) - unixepoch(${from!.sql})) / ${length.micros / MICROS}`;
+    const [end, start] = [to!, from!].map(({ sql }) => sql);
+    const seconds = context.isKey || timeScale(from!, to!) === 0 || [from!, to!].some(isSqliteDate)
+      ? `(unixepoch(${end}) - unixepoch(${start}))`
+      : `CAST(unixepoch(substr(${end}, 1, 19)) - unixepoch(substr(${start}, 1, 19)) + ` +
+        `(substr(${end}, 20) - substr(${start}, 20)) AS INTEGER)`;
+    const sql = `${seconds} / ${length.micros / MICROS}`;
     return { sql, type: { ...BIGINT, bits: 39 }, level: Level.product };
   }),
   TIMEDIFF: form(2, (context, values) => {
@@ -146,6 +152,15 @@ export function moved(context: Context, given: Value, count: Value, unit: string
     ? modifiersOf(amount, unit, direction)
     : undefined;
   if (modifiers !== undefined) {
+    if (type.kind === "time" && context.guards !== undefined) throw inexact("Adding an interval to a TIME");
+    if (
+      type.kind === "datetime" && type.scale > 0 && amount.type.kind === "integer" &&
+      context.guards !== undefined
+    ) {
+      // SQLite would drop the microseconds.
+      const whole = builtIn(type, "datetime", `substr(${start.sql}, 1, 19)`, ...modifiers);
+      return { sql: `(${whole.sql} || substr(${start.sql}, 20))`, type };
+    }
     if (isTemporal(type)) return sqliteTemporal(type, start, ...modifiers);
     const [date, dateTime] = ["date", "datetime"].map((name) => builtIn(type, name, start, ...modifiers));
     if (/HOUR|MINUTE|SECOND/.test(unit)) return dateTime!;

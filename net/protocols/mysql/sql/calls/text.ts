@@ -28,6 +28,7 @@ import {
   scalar,
   stringArgument,
 } from "./scalar.ts";
+import { withAsciiCase } from "../expressions/portable_text.ts";
 
 /**
  * Generates a version 4 UUID. A subquery cannot be used, because SQLite would evaluate it only once for all
@@ -63,7 +64,8 @@ function caseChange(name: "lower" | "upper"): CallForm {
     const values = converted(context, "s", given);
     const type = likeFirst(values);
     const how = { own: name, sql: type.kind === "binary" ? "($1)" : `${name}($1)` };
-    return implemented(context, type, { ...how, isExactForAscii: true, isLinear: true }, values);
+    const result = implemented(context, type, { ...how, isExactForAscii: true, isLinear: true }, values);
+    return withAsciiCase(context, result, values, name);
   });
 }
 
@@ -119,7 +121,8 @@ function locate(context: Context, given: readonly Value[]): Value {
   const [text, part, start] = values;
   const isExact = matchesCase([text!]);
   if (start === undefined && (isExact || context.isPortable)) {
-    return filled(INT, isExact ? "instr($1, $2)" : "instr(lower($1), lower($2))", values);
+    if (isExact) return filled(INT, "instr($1, $2)", values);
+    return withAsciiCase(context, filled(INT, "instr(lower($1), lower($2))", values), [text!, part!], "both");
   }
   return added(INT, "locate", part!, text!, start ?? 1, ...isExact && !context.isPortable ? [1] : []);
 }

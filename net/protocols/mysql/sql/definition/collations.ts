@@ -12,6 +12,7 @@ export const COLLATION_NAMES: Readonly<Record<DeclaredCollation, string>> = {
   unicode: "utf8mb4_unicode_ci",
   general: "utf8mb4_general_ci",
   latin1: "latin1_swedish_ci",
+  accents: "utf8mb4_0900_as_ci",
 };
 
 /** The collations that sort ASCII exactly or approximately like `utf8mb4_general_ci`. */
@@ -25,6 +26,7 @@ const SORTS_BY_CODE = new RegExp([
 export function collationNamed(given: string): DeclaredCollation {
   const name = plainName(given).toLowerCase();
   if (/(?:^binary|_bin|_cs|_cs_ks)$/.test(name)) return "binary";
+  if (name.endsWith("_as_ci")) return "accents";
   if (/^latin1(?:_swedish_ci)?$/.test(name)) return "latin1";
   return SORTS_BY_CODE.test(name) ? "general" : "unicode";
 }
@@ -48,7 +50,8 @@ export function collateClause(collation: DeclaredCollation): string {
 export function collationOfColumn({ parts }: ColumnText): DeclaredCollation {
   const clause = parts.findLast(({ kind }) => kind === "COLLATE")?.text ?? "";
   if (!/NOCASE/i.test(clause)) return "binary";
-  return /\* walraft order 1 (general|latin1) \*/.exec(clause)?.[1] as TextOrder | undefined ?? "unicode";
+  return /\* walraft order 1 (general|latin1|accents) \*/.exec(clause)?.[1] as TextOrder | undefined ??
+    "unicode";
 }
 
 export function isText({ type }: ColumnText): boolean {

@@ -15,6 +15,7 @@ export const COLLATION_MARKERS: ReadonlyMap<DeclaredCollation, string> = new Map
   ["binary", CASE_SENSITIVE],
   ["general", `${HIDDEN}order 1 general`],
   ["latin1", `${HIDDEN}order 1 latin1`],
+  ["accents", `${HIDDEN}order 1 accents`],
 ]);
 
 /** @param has tests whether a table or database has a marker */

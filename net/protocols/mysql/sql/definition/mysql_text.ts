@@ -5,6 +5,8 @@ import { tooLong } from "../../failure.ts";
 import { inBackticks } from "../literals.ts";
 import { COLLATION, EXACT_COLLATION } from "../system_variables.ts";
 import { type DefinitionToken, definitionTokens } from "./definition_tokens.ts";
+import { noteOf } from "./notes.ts";
+import { type Part } from "./table_text.ts";
 
 type Tokens = readonly DefinitionToken[];
 
@@ -86,4 +88,16 @@ function joined(pieces: readonly Piece[]): string {
     gap + (operands.length > 1 ? `CONCAT(${operands.join(", ")})` : operands[0])
   )
     .join("").trim();
+}
+
+/** Returns the parenthesized expression of a check or generated column. */
+export function expressionOf(text: string): { readonly text: string; readonly end: number } {
+  return definitionTokens(text).find(({ inner }) => inner !== undefined)!;
+}
+
+/** Returns the MySQL text of a check or generated column. It has no note if translation did not change it. */
+export function sourceOfPart(part: Part): string | undefined {
+  const { text, end } = expressionOf(part.text);
+  const note = noteOf(part.text.slice(0, end));
+  return note !== undefined ? note.source : isSqliteOnly(text) ? undefined : inMysql(text.slice(1, -1));
 }

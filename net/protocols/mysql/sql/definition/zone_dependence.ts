@@ -11,7 +11,9 @@ import type { Column, TableFacts } from "../table_facts.ts";
 import { isSame } from "./definition_tokens.ts";
 import { noteOf } from "./notes.ts";
 import { isTimestampTrigger } from "./trigger_guards.ts";
-import { ignoresZone } from "./zone_trial.ts";
+import { expressionIgnoresZone, ignoresZone } from "./zone_trial.ts";
+import { sourceOfPart } from "./mysql_text.ts";
+import { tableText } from "./table_text.ts";
 
 type Definition = TableFacts["schema"][number];
 
@@ -58,9 +60,10 @@ export function dependsOnZone(
   });
 }
 
-/** @throws MysqlFailure if one of the write's triggers would use UTC in place of the client's zone */
-export function requireNoZoneInTriggers(writer: SqlWriter, { table, verb, isUpsert }: RowWrite): void {
+/** @throws MysqlFailure if one of the write's triggers, checks or generated columns would use UTC in place of the client's zone */
+export function requireNoZoneInSchema(writer: SqlWriter, { table, verb, isUpsert }: RowWrite): void {
   if (zoneOf(writer) === undefined) return;
+  if (verb !== "DELETE") requireNoZoneInExpressions(writer, table);
   const replaces = writer.statement.tokens[0]!.word === "REPLACE";
   const events = [verb, ...isUpsert ? ["UPDATE"] : replaces ? ["DELETE"] : []];
   const found = table.schema.find((each) =>
@@ -70,6 +73,29 @@ export function requireNoZoneInTriggers(writer: SqlWriter, { table, verb, isUpse
   );
   if (found === undefined) return;
   requireDefault(writer.facts, "time_zone", `Using the trigger ${found.name}, which computes times in UTC,`);
+}
+
+function requireNoZoneInExpressions(writer: SqlWriter, table: TableFacts): void {
+  const [{ type, name, sql } = { type: "", name: "", sql: "" }] = table.schema;
+  const stamps = table.columns.filter(holdsUtc);
+  if (type !== "table" || (stamps.length === 0 && !/unixepoch/.test(sql))) return;
+  const { columns, constraints } = tableText(sql);
+  const parts = [
+    ...columns.flatMap(({ parts }, at) => parts.map((part) => [part, table.columns[at]] as const)),
+    ...constraints.map((part) => [part, undefined] as const),
+  ];
+  for (const [part, column] of parts) {
+    if (part.kind !== "CHECK" && part.kind !== "GENERATED") continue;
+    const target = part.kind === "GENERATED" ? column : undefined;
+    const usesStamp = tokensOf(part.text).some((token) =>
+      stamps.some((each) => isSame(each.name, nameOf(token)))
+    );
+    if (!usesStamp && !holdsUtc(target) && !/unixepoch/.test(part.text)) continue;
+    const source = sourceOfPart(part);
+    if (source !== undefined && expressionIgnoresZone(writer, table, source, target)) continue;
+    const what = target === undefined ? `a check of ${name}` : `the generated column ${target.name}`;
+    requireDefault(writer.facts, "time_zone", `Using ${what}, which computes times in UTC,`);
+  }
 }
 
 /** Returns the names in a definition that may be tables, each with SELECT or the kind of write. */

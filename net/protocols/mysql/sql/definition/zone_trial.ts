@@ -12,10 +12,10 @@ import { assignmentsOf } from "../forms/trigger.ts";
 import { update } from "../forms/update.ts";
 import { readStatement, type Token } from "../grammar/statement.ts";
 import { type Step, triggerBodyOf } from "../grammar/trigger_body.ts";
-import { toBinary } from "../literals.ts";
+import { inBackticks, keyOf, toBinary } from "../literals.ts";
 import { MysqlTokens } from "../mysql_tokens.ts";
 import { type ServerFacts, SqlWriter, withFacts } from "../sql_writer.ts";
-import type { TableFacts } from "../table_facts.ts";
+import type { Column, TableFacts } from "../table_facts.ts";
 import { noteOf } from "./notes.ts";
 
 /** The start of a statement in which a trigger body can be read. */
@@ -42,6 +42,33 @@ export function ignoresZone(writer: SqlWriter, table: TableFacts, sql: string): 
       return translated(trial, table, verb, tokens);
     }).join(";");
   };
+  return isSameInAllZones(writer, translationIn);
+}
+
+/**
+ * Like `ignoresZone`, for the MySQL text of a check or generated column.
+ * @param target the generated column
+ */
+export function expressionIgnoresZone(
+  writer: SqlWriter,
+  table: TableFacts,
+  source: string,
+  target?: Column,
+): boolean {
+  return isSameInAllZones(writer, (zone) => {
+    const statement = readStatement(new MysqlTokens(`SELECT ${toBinary(source)}`), false);
+    const trial = new SqlWriter(statement, factsIn(writer, zone), []);
+    trial.zoneTrial = new Set();
+    trial.scope.sources.push({
+      name: keyOf(inBackticks(toBinary(table.schema[0]!.name))),
+      columns: table.source,
+    });
+    const value = trial.value(statement.tokens.slice(1));
+    return (holdsUtc(target) ? toUtc(trial, value) : value).sql;
+  });
+}
+
+function isSameInAllZones(writer: SqlWriter, translationIn: (zone: string) => string): boolean {
   const own = zoneOf(writer)!;
   try {
     return translationIn(own) === translationIn(own.startsWith("-") ? "+13:57" : "-13:57");

@@ -11,10 +11,11 @@ import type { Expression } from "../grammar/expression_tree.ts";
 import { inBackticks, keyOf, toBinary } from "../literals.ts";
 import { schemaOf } from "../table_facts.ts";
 import type { SqlWriter } from "../sql_writer.ts";
-import { foldedRange } from "./comparisons.ts";
+import { foldedRange, ignoresAccents } from "./comparisons.ts";
 import { asCondition, compile, operation } from "./compiler.ts";
 import { asSqliteNumber, asString, convert, textTypeOf } from "./conversions.ts";
 import { infix, isGiven, isGivenUnicode, Level, operand, type Value } from "./value.ts";
+import { hasUnicode, spellings } from "./spellings.ts";
 
 interface Key extends KeyExpression {
   /** The key's SQL with the column names that the query uses. */
@@ -97,14 +98,23 @@ function keyTest(
     return `${test(own, sign, others.map((each) => each.sql))} OR ${own} < '' OR ${own} >= '['`;
   }
   const compared = textTypeOf([type, ...others.map((each) => each.type)]);
-  // A key ignores case only for ASCII letters, so searching for other letters needs a scan. Joins still use
-  // the index.
+  // A key ignores case only for ASCII letters, so searching for other letters needs a scan.
   const isFolded = compared.collation === "insensitive" || /\b(?:lower|upper) \(/.test(key.normal);
-  if (isFolded && others.some(isGivenUnicode)) return undefined;
+  if ((isFolded && others.some(isGivenUnicode)) || ignoresAccents(compared)) return undefined;
   const texts = others.map((each, at) =>
     operand(asString(writer, isGiven(each) ? each : portable(writer, rest[at]!) ?? each))
   );
-  return textTest(writer, key, own, sign, texts, compared);
+  const computed = isFolded
+    ? others.filter((each) => !isGiven(each) && !textTypeOf([each.type]).isAscii)
+    : [];
+  const fold = /^(lower|upper) \([^|]*$/.exec(key.normal)?.[1];
+  if (computed.length > 0 && /^(?:=|IN)$/.test(sign) && (fold !== undefined || key.ignoresCase)) {
+    const strings = texts.map((text) => `SELECT ${fold ?? ""}(${text})`).join(" UNION ALL ");
+    const stored = `(${key.sql})${key.ignoresCase ? " COLLATE NOCASE" : ""}`;
+    return `${own} IN (${spellings(strings, `FROM ${key.table} WHERE true`, stored)})`;
+  }
+  const found = textTest(writer, key, own, sign, texts, compared);
+  return found && [found, ...computed.map((each) => hasUnicode(each.sql))].join(" OR ");
 }
 
 /** Returns a further test for `true`, `false` and `null`, which a key on JSON holds as 1, 0 and NULL. */
@@ -241,14 +251,14 @@ function childrenOf(node: Expression): readonly Expression[] | undefined {
 function portable(writer: SqlWriter, node: Expression): Value | undefined {
   if (nodesOf(node) === undefined) return undefined;
   const { depth, scope } = writer;
-  writer.isDefinition = true;
+  writer.isDefinition = writer.isKey = true;
   try {
     return compile(writer, node);
   } catch (error) {
     if (error instanceof MysqlFailure) return undefined;
     throw error;
   } finally {
-    Object.assign(writer, { isDefinition: false, depth, scope });
+    Object.assign(writer, { isDefinition: false, isKey: false, depth, scope });
   }
 }
 

@@ -54,8 +54,11 @@ export function stringLiteral(context: Context, binary: string): Value {
 
 /** Applies `collation_connection` to the type of a value that the client supplies. */
 export function inConnectionCollation({ facts }: Context, type: MysqlType): MysqlType {
-  const isExact = type.kind === "text" && settingOf(facts, "collation_connection") !== undefined;
-  return isExact ? { ...type, collation: "sensitive" } : type;
+  if (type.kind !== "text") return type;
+  if (settingOf(facts, "collation_connection") !== undefined) return { ...type, collation: "sensitive" };
+  return /_as_ci$/i.test(String(facts.variable("collation_connection")))
+    ? { ...type, order: "accents" }
+    : type;
 }
 
 export function hexLiteral(context: Context, digits: string): Value {

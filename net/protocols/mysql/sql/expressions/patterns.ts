@@ -2,8 +2,23 @@
 import { bytesOf, textOf } from "../../functions/arguments.ts";
 import { globOf, withBackslashes } from "../../functions/pattern_functions.ts";
 import { BINARY, BOOLEAN, TEXT } from "../../values/types.ts";
-import { asString, cast, stringTypeOf } from "./conversions.ts";
-import { added, type Context, infix, Level, notInSchema, operand, precomputed, type Value } from "./value.ts";
+import { asString, cast, stringTypeOf, textTypeOf } from "./conversions.ts";
+import {
+  added,
+  builtIn,
+  classified,
+  type Context,
+  infix,
+  Level,
+  notInSchema,
+  operand,
+  precomputed,
+  type Value,
+} from "./value.ts";
+import { ignoresAccents } from "./comparisons.ts";
+import { foldedGlob, withAsciiCase, withoutAccentedText } from "./portable_text.ts";
+import { hasUnicode } from "./spellings.ts";
+import { plainLetters } from "../../values/collation.ts";
 
 const BACKSLASH: Value = { sql: "'\\'", type: TEXT, constant: "\\" };
 /** Sorts after every value of a key, which MySQL limits to 3,072 bytes. */
@@ -19,7 +34,7 @@ export function matchesCase(values: readonly Value[]): boolean {
 export function like(context: Context, subject: Value, given: Value, escape: Value = BACKSLASH): Value {
   const [text, pattern] = [asString(context, subject), asString(context, given)];
   if (!context.isPortable && countsBytes(text, pattern)) return likeBytes(context, text, pattern, escape);
-  const rewritten = (rewrite: typeof globOf): Value | undefined =>
+  const rewritten = (rewrite: typeof withBackslashes): Value | undefined =>
     typeof escape.constant !== "string" ? undefined : precomputed(
       context,
       pattern,
@@ -34,14 +49,50 @@ export function like(context: Context, subject: Value, given: Value, escape: Val
     if (glob !== undefined) return infix(BOOLEAN, own, "GLOB", glob, Level.comparison);
   }
   const known = rewritten(withBackslashes);
+  const type = textTypeOf([text.type, pattern.type]);
+  const test = (fold: (value: Value) => Value): Value => {
+    const own = infix(BOOLEAN, fold(text), "LIKE", fold(known ?? pattern), Level.comparison);
+    const isUnescaped = known === undefined
+      ? escape.constant === ""
+      : typeof known.constant === "string" && !known.constant.includes("\\");
+    return isUnescaped ? own : { ...own, sql: `${own.sql} ESCAPE ${operand(known ? BACKSLASH : escape)}` };
+  };
+  const [isAsciiText, isAsciiPattern] = [text, pattern].map(({ type }) =>
+    type.kind === "text" && type.isAscii === true
+  );
   // SQLite's LIKE folds only ASCII letters, which is enough for an ASCII pattern. It can also use an index.
-  const isEnough = context.isPortable || (pattern.type.kind === "text" && pattern.type.isAscii === true);
-  const [a, b] = [text, known ?? pattern].map((value) => isEnough ? value : added(TEXT, "fold_case", value));
-  const test = infix(BOOLEAN, a!, "LIKE", b!, Level.comparison);
-  const isUnescaped = known === undefined
-    ? escape.constant === ""
-    : typeof known.constant === "string" && !known.constant.includes("\\");
-  return isUnescaped ? test : { ...test, sql: `${test.sql} ESCAPE ${operand(known ? BACKSLASH : escape)}` };
+  const accented = test((value) =>
+    context.isPortable || isAsciiPattern ? value : added(TEXT, "fold_case", value)
+  );
+  if (isAsciiText && isAsciiPattern) return accented;
+  // An index serves only a given pattern that starts with a fixed prefix. Such a pattern keeps accents, as the index does.
+  const hasPrefix = classified(
+    context,
+    known ?? pattern,
+    (each) => each !== null && !/^[%_]/.test(textOf(each)),
+  );
+  const isSearch = type.collation === "insensitive" && (hasPrefix !== true || ignoresAccents(type));
+  const plainOrder = isSearch && type.order !== "accents" ? type.order ?? "unicode" : undefined;
+  if (context.isPortable) {
+    if (context.guards === undefined || (isAsciiPattern && plainOrder === undefined)) return accented;
+    const glob = rewritten((each, escape) => foldedGlob(each, escape, plainOrder));
+    if (glob !== undefined) return infix(BOOLEAN, text, "GLOB", glob, Level.comparison);
+    const unsure = plainOrder === undefined
+      ? withAsciiCase(context, accented, [text, pattern], "both")
+      : withoutAccentedText(context, accented, [text, pattern]);
+    return builtIn(BOOLEAN, "iif", accented, 1, unsure);
+  }
+  if (plainOrder === undefined || context.facts.mayHaveOlderLeader?.() === true) return accented;
+  return test((value) => {
+    if (value !== text && isAsciiPattern) return value;
+    const own = added(TEXT, "plain_letters", value, `'${plainOrder}'`);
+    if (value !== text) {
+      return precomputed(context, value, TEXT, (each) => each && plainLetters(textOf(each), plainOrder)) ??
+        own;
+    }
+    // Built-in SQL is much faster for the ASCII strings in a column.
+    return value.column === undefined ? own : builtIn(TEXT, "iif", hasUnicode(value.sql), own, value);
+  });
 }
 
 /**

@@ -41,6 +41,8 @@ export interface Source {
   readonly isQualified?: boolean;
   /** The keys of the columns that USING or NATURAL merges into an earlier source. */
   readonly merged?: ReadonlySet<string> | undefined;
+  /** Whether the source follows RIGHT JOIN, so that it supplies the values of the merged columns. */
+  readonly isRight?: boolean;
   /** The position of the first source in the same join. A comma starts a new join. */
   readonly first?: number;
 }
@@ -109,4 +111,10 @@ export class Scope {
     );
     return found ?? (mayBeHere ? undefined : this.outer?.column(table, name));
   }
+}
+
+/** Returns the source that supplies a column after USING has merged it. */
+export function mergedSource(sources: readonly Source[], key: string): Source | undefined {
+  return sources.findLast(({ isRight, merged }) => isRight === true && merged?.has(key)) ??
+    sources.find(({ columns }) => columns?.has(key));
 }

@@ -3,7 +3,7 @@
  * tables. The subquery's rows are therefore packed into a JSON array, and `json_each` unpacks them.
  */
 import { MysqlFailure, unsupported } from "../../failure.ts";
-import type { Scope, Source } from "../expressions/scope.ts";
+import { mergedSource, type Scope, type Source } from "../expressions/scope.ts";
 import type { TableItem } from "../grammar/tables.ts";
 import { inBackticks, keyOf } from "../literals.ts";
 import type { SqlWriter } from "../sql_writer.ts";
@@ -88,7 +88,8 @@ export function columnNearLateral(start: Scope, table: string | undefined, name:
     }
     const column = owner?.columns?.get(name);
     if (column?.sql !== undefined || (column !== undefined && !isHidden)) return column.sql;
-    if (owner?.alias !== undefined) return `${owner.alias}.${inBackticks(column!.name)}`;
+    const supplier = scope.hasExpandedUsing && owner !== undefined ? mergedSource(sources, name) : owner;
+    if (supplier?.alias !== undefined) return `${supplier.alias}.${inBackticks(column!.name)}`;
     if (owner !== undefined || sources.some(({ columns }) => columns === undefined)) break;
   }
   if (!isHidden) return undefined;

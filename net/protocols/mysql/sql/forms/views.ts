@@ -1,4 +1,4 @@
-/** Applies `time_zone` to views. Their stored SQL runs in UTC, so a statement translates their MySQL text again. */
+/** Translates a view's MySQL text again for each statement or trigger. Its stored SQL has no guards, and runs in UTC. */
 import { UNKNOWN } from "../../values/types.ts";
 import { noteOf } from "../definition/notes.ts";
 import { dependsOnZone } from "../definition/zone_dependence.ts";
@@ -11,31 +11,42 @@ import type { SqlWriter } from "../sql_writer.ts";
 import type { TableFacts } from "../table_facts.ts";
 import { sqlName } from "./key_lookups.ts";
 import { type Query, queryOf } from "./query.ts";
+import { nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
+import { HIDDEN } from "../definition/marker.ts";
+
+/** SQLite can report this query as a table that is read, so the name must not be a reserved one. */
+const ROWS = `\`${HIDDEN}view\``;
 
 /**
- * Returns the query to read in place of a view, or undefined if the stored view gives the right result.
- * @throws MysqlFailure if the view depends on the zone, but is the target of a write or has no MySQL text
+ * Returns the query to read in place of a view, or undefined to read the stored view.
+ * @throws MysqlFailure if the stored view must be read, but depends on the time zone
  */
-export function zonedView(
+export function translatedView(
   writer: SqlWriter,
   qualifier: Token | undefined,
   view: TableFacts,
 ): Query | undefined {
-  if (zoneOf(writer) === undefined) return undefined;
+  if (writer.isPortable && !writer.isTrigger) return undefined;
   const database = qualifier ?? made("word", sqlName(writer.facts.database));
-  if (!dependsOnZone(writer, database, view, view.schema[0]!)) return undefined;
   const { name, sql } = view.schema[0]!;
-  const source = noteOf(sql)?.source;
+  const { source, settings } = noteOf(sql) ?? {};
   const isTarget = /^(?:UPDATE|DELETE)$/.test(writer.statement.tokens[0]!.word) && writer.depth === 0 &&
     writer.scope.sources.length === 0;
-  if (source === undefined || isTarget) {
-    requireDefault(writer.facts, "time_zone", `Using the view ${name}, which computes times in UTC,`);
+  // A temporary table hides a table from the statement, but not from a stored view.
+  const isHidden = tokensOf(sql).some((token) =>
+    writer.schemaOf(database, { text: sqlName(nameOf(token)) }) === "temp"
+  );
+  if (source === undefined || isTarget || isHidden) {
+    if (zoneOf(writer) !== undefined && dependsOnZone(writer, database, view, view.schema[0]!)) {
+      requireDefault(writer.facts, "time_zone", `Using the view ${name}, which computes times in UTC,`);
+    }
     return undefined;
   }
   const names = view.columns.map((column) => sqlName(column.name)).join(", ");
-  const text = `WITH walraft_view (${names}) AS (${toBinary(source)}) SELECT * FROM walraft_view`;
+  const text = `WITH ${ROWS} (${names}) AS (${toBinary(source)}) SELECT * FROM ${ROWS}`;
   const statement = readStatement(new MysqlTokens(text), false);
-  return writer.inView(database, statement, () => {
+  // A database name in a trigger would keep other programs from attaching the file.
+  return writer.inView(writer.isTrigger ? qualifier : database, statement, settings, () => {
     const query = queryOf(writer, statement.tokens, "table");
     const translated = writer.counted({ sql: query.text(), type: UNKNOWN }).sql;
     return {

@@ -1,0 +1,48 @@
+/**
+ * Makes the portable SQL of a trigger, check or generated column fail for a value that it cannot compute as MySQL does.
+ * Guards use only built-in SQL, so they also protect the writes of other programs.
+ */
+import { MysqlFailure } from "../../failure.ts";
+import { quoted, toBinary } from "../literals.ts";
+import type { Context, Value } from "./value.ts";
+
+/** A guard's condition omits this many earlier guards of its operands. The limit bounds the translation time. */
+const OMITTED_MAX = 64;
+/** Only a trigger can use RAISE. Elsewhere, a guard passes its message as a JSON path, which SQLite quotes in its error. */
+export const FAILING_CALL = "json_extract('0', ";
+
+/** Returns the error for a computation that only a statement can perform exactly. */
+export function inexact(what: string): MysqlFailure {
+  return new MysqlFailure(
+    1235,
+    "42000",
+    `${what} is not supported in a trigger, check or generated column; compute the value in the statement or in a view`,
+  );
+}
+
+/**
+ * Returns the value unchanged if the context has no guards.
+ * @param condition SQL that is true if the statement must fail
+ */
+export function guarded(context: Context, value: Value, condition: string, failure: MysqlFailure): Value {
+  const { guards, isTrigger } = context;
+  if (guards === undefined) return value;
+  // The value evaluates its operands' guards. Repeating them would double the SQL at each level.
+  const test = guards.slice(-OMITTED_MAX).reduceRight(
+    (text, [sql, plain]) => text.replaceAll(sql, () => plain),
+    condition,
+  );
+  const raise = `${isTrigger ? "RAISE(ABORT, " : FAILING_CALL}${quoted(toBinary(failure.encoded))})`;
+  const sql = `CASE WHEN ${test} THEN ${raise} ELSE ${value.sql} END`;
+  guards.push([sql, `(${value.sql})`]);
+  return { sql, type: value.type };
+}
+
+/** Calls `translate` with guards enabled. */
+export function withGuards<T>(context: Context, translate: () => T): T {
+  const { guards } = context;
+  context.guards = [];
+  const result = translate();
+  context.guards = guards;
+  return result;
+}

@@ -10,6 +10,8 @@ export interface Options {
   readonly statements: number;
   /** The number of additional queries on declared collations per seed. Defaults to a fifth of `statements`. */
   readonly orders?: number | undefined;
+  /** The number of expressions per seed to run in a view, trigger, generated column and check. */
+  readonly placements?: number | undefined;
   readonly shrinksMax: number;
   /**
    * The loopback ports of running reference servers. If a port is omitted, that server is started from the
@@ -50,6 +52,7 @@ export async function compare(options: Options, print: (report: string) => void)
         await tester.run(seed, options.statements);
         await tester.runOrders(seed, options.orders ?? options.statements / 5);
       }
+      for (const seed of options.seeds) await tester.runPlacements(seed, options.placements ?? 0);
     } finally {
       print(reportOf(tester));
     }

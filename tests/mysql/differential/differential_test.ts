@@ -29,9 +29,12 @@ Deno.test({
   async fn() {
     const [seeds, statements] = [[1, 2], 1_000];
     let report = "";
-    const { failed, unsupported } = await compare({ seeds, statements, shrinksMax: 3 }, (text) => {
-      report = text;
-    });
+    const { failed, unsupported } = await compare(
+      { seeds, statements, placements: 5, shrinksMax: 3 },
+      (text) => {
+        report = text;
+      },
+    );
     strictEqual(failed, 0, report);
     ok(unsupported < 0.02 * seeds.length * statements, report);
   },

@@ -15,6 +15,11 @@ const { seed, shrink, statements, ...servers } = new Command("deno run -A tests/
     "number of additional queries on declared collations (default: a fifth of --statements)",
     integer,
   )
+  .option(
+    "--placements <n>",
+    "number of expressions to run in a view, trigger, generated column and check",
+    integer,
+  )
   .option("--shrink <n>", "maximum number of failures to shrink and print", integer, 30)
   .option(
     "--mysql-port <port>",
@@ -36,6 +41,7 @@ const { seed, shrink, statements, ...servers } = new Command("deno run -A tests/
       seed: number;
       statements: number;
       orders?: number;
+      placements?: number;
       shrink: number;
       mysqlPort?: number;
       mariadbPort?: number;

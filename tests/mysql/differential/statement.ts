@@ -57,6 +57,12 @@ export class StatementGenerator {
     };
   }
 
+  /** Returns an expression over `t` that has no parameters. */
+  expression(kind: string): Tree {
+    this.#isPrepared = false;
+    return this.#expand(kind, this.#random.pick(EXPRESSIONS[kind]!), "t", this.#random.integer(0, 1));
+  }
+
   /** Returns an INSERT that gives every column a valid value. */
   fill({ name, columns }: Table, id: number): Statement {
     const values = columns.map(({ name, type, edges }) => {

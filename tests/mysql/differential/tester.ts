@@ -3,6 +3,7 @@ import { SeededRandom } from "../../support/seeded_random.ts";
 import { type Parameter, type Result } from "../packet_client.ts";
 import { documentedRow } from "./documented.ts";
 import { generateOrders, RESET_ORDERS } from "./orders.ts";
+import { comparePlacements } from "./placements.ts";
 import {
   CONCURRENCY_ROW,
   generateSchedule,
@@ -127,6 +128,17 @@ export class Tester {
       }
     }
     for (const server of [mysql, walraft]) await server.run(...RESET_ORDERS);
+  }
+
+  /** Runs this many expressions in each kind of schema object. Call it last, because it replaces the tables. */
+  async runPlacements(seed: number, expressions: number): Promise<void> {
+    const { walraft, mysql } = this.#servers;
+    for await (const [verdict, reason] of comparePlacements(walraft, mysql, seed, expressions)) {
+      this.#count(verdict, verdict === "failed" ? "wrong value in a schema" : reason);
+      if (verdict === "failed") {
+        this.groups.push({ reason: "wrong value in a schema", features: [], script: reason, count: 1 });
+      }
+    }
   }
 
   async #test(statement: Statement): Promise<void> {

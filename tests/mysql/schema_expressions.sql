@@ -89,6 +89,13 @@ SELECT name FROM farewells WHERE name = 'abc' -- ABC
 -- walraft rejects this statement.
 INSERT INTO words VALUES ('müller') -- 1235
 
+-- JSON
+CREATE TABLE docs (j JSON, isSet INT AS (j->'$.a' = TRUE))
+INSERT INTO docs (j) VALUES ('{"a": true}'), ('{}')
+SELECT isSet FROM docs WHERE isSet -- 1
+-- walraft rejects this statement.
+INSERT INTO docs (j) VALUES ('{"a": 1}') -- 1235
+
 -- Time zones
 CREATE TABLE spans (a TIMESTAMP NULL, b TIMESTAMP NULL, CHECK (a < b))
 CREATE TABLE visits (at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED)

@@ -1,4 +1,4 @@
-/** Rejects the arguments for which a date function's portable SQL differs from MySQL. See `expressions/guards.ts`. */
+/** Rejects the arguments for which a function's portable SQL differs from MySQL. See `expressions/guards.ts`. */
 import { isTemporal, scaleOf } from "../../values/types.ts";
 import { guardedDate } from "../expressions/conversion_guards.ts";
 import { guarded, inexact } from "../expressions/guards.ts";
@@ -15,19 +15,21 @@ export function guardedCall(context: Context, name: string, values: readonly Val
   const [first] = name === "TIMESTAMPADD" ? values.slice(2) : values;
   if (context.guards === undefined || first === undefined || values.some(isSqliteDate)) return result;
   const isMoved = ADDS_INTERVAL.test(name);
+  const hasFraction = values.some((value) => value !== first && scaleOf(value.type) > 0);
   const tests: string[] = [];
-  if (isMoved || PARSES.test(name)) {
+  if (isMoved || PARSES.test(name) || name === "LAST_DAY") {
     tests.push(
       [`${operand(result)} IS NULL`, ...values.map((value) => `${operand(value)} IS NOT NULL`)].join(" AND "),
     );
   }
-  if (DROPS_FRACTION.test(name) || (isMoved && !isTemporal(first.type))) {
+  if (DROPS_FRACTION.test(name) || (isMoved && (!isTemporal(first.type) || hasFraction))) {
     const fractional = values.filter(({ type }) =>
       scaleOf(type) > 0 || type.kind === "text" || type.kind === "double"
     );
     for (const value of fractional) tests.push(`${operand(value)} GLOB '*.*[1-9]*'`);
   }
   if (name === "CONVERT_TZ") tests.push(`${operand(first)} NOT BETWEEN '1970-01-02' AND '3001'`);
+  if (name === "QUOTE") tests.push(`${operand(first)} GLOB '*[''\\]*'`);
   if (name === "TIMEDIFF") tests.push(`abs(CAST(${result.sql} AS INTEGER)) > 838`);
   const own = isMoved || name === "STR_TO_DATE" ? guardedDate(context, first, result, "datetime") : result;
   return tests.length === 0

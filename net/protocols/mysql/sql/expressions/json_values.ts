@@ -14,6 +14,7 @@ import {
   unrounded,
   type Value,
 } from "./value.ts";
+import { guarded, inexact } from "./guards.ts";
 
 /** Returns a JSON value in MySQL's printed form, if that is possible in this context. */
 export function normalized(context: Context, value: Value): Value {
@@ -66,7 +67,16 @@ export function collatedJson(value: Value): Value {
 export function comparableJson(context: Context, values: readonly Value[]): readonly Value[] {
   const isJson = ({ type }: Value): boolean => type.kind === "json";
   if (context.isPortable) {
-    return values.map((value) => isJson(value) ? sqlValueOf(value) : forSqlite(context, value));
+    if (values.every(isJson)) return values.map(sqlValueOf);
+    // SQLite would compare `null` as NULL, `true` as 1, and an array or object as a string.
+    const isBoolean = values.some(({ type }) => type.kind === "integer" && type.isBoolean === true);
+    const types = `'null', 'array', 'object', ${isBoolean ? "'integer', 'real'" : "'true', 'false'"}`;
+    const failure = inexact("Comparing this type of JSON value");
+    return values.map((value) =>
+      isJson(value)
+        ? guarded(context, sqlValueOf(value), `json_type(${value.sql}) IN (${types})`, failure)
+        : forSqlite(context, value)
+    );
   }
   const others = values.filter((value) => !isJson(value));
   if (others.length > 0 && others.every(({ type }) => isTemporal(type))) {

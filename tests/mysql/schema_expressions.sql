@@ -89,6 +89,13 @@ SELECT name FROM farewells WHERE name = 'abc' -- ABC
 -- walraft rejects this statement.
 INSERT INTO words VALUES ('müller') -- 1235
 
+-- Times
+CREATE TABLE shifts (starts TIME, ends TIME AS (starts + INTERVAL 8 HOUR))
+INSERT INTO shifts (starts) VALUES ('09:00:00')
+SELECT ends FROM shifts -- 17:00:00
+-- walraft rejects this statement.
+INSERT INTO shifts (starts) VALUES ('22:00:00') -- 1235
+
 -- JSON
 CREATE TABLE docs (j JSON, isSet INT AS (j->'$.a' = TRUE))
 INSERT INTO docs (j) VALUES ('{"a": true}'), ('{}')

@@ -28,7 +28,7 @@ import {
   timeScale,
 } from "./date_arguments.ts";
 import { computed } from "./scalar.ts";
-import { inexact } from "../expressions/guards.ts";
+import { guarded, inexact } from "../expressions/guards.ts";
 
 /** To do arithmetic on a time, the SQL attaches the time to this arbitrary day and subtracts the day afterward. */
 const ANY_DAY = "'2000-01-01 00:00:00'";
@@ -152,7 +152,17 @@ export function moved(context: Context, given: Value, count: Value, unit: string
     ? modifiersOf(amount, unit, direction)
     : undefined;
   if (modifiers !== undefined) {
-    if (type.kind === "time" && context.guards !== undefined) throw inexact("Adding an interval to a TIME");
+    if (type.kind === "time") {
+      // SQLite wraps around at midnight.
+      const day = builtIn(DATE, "date", `'2000-01-01 ' || ${operand(start)}`, ...modifiers);
+      const isWrong = `${day.sql} <> '2000-01-01' OR length(${start.sql}) > 12`;
+      return guarded(
+        context,
+        sqliteTemporal(type, start, ...modifiers),
+        isWrong,
+        inexact("Adding to this TIME"),
+      );
+    }
     if (
       type.kind === "datetime" && type.scale > 0 && amount.type.kind === "integer" &&
       context.guards !== undefined

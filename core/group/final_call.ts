@@ -26,12 +26,3 @@ export function directCommit(calls: LeaderCalls, deadlineMs: () => Milliseconds)
     return { ...facts, index: typeof result === "number" ? result : result.index };
   };
 }
-
-/**
- * Wraps an upload's commit so that it sets `isUndone`. The flag marks a database that was replaced in a
- * rollback and kept under a new name.
- */
-export function markingUndone(commit: Commit): Commit {
-  return (call, facts) =>
-    commit({ ...call, request: { ...call.request, isUndone: true } } as FinalCall, facts);
-}

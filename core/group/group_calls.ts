@@ -20,6 +20,7 @@ import type {
   FirstUseRequest,
   Fitness,
   FleetReport,
+  ImportState,
   LogMark,
   RollbackNames,
   SnapshotOffer,
@@ -65,13 +66,12 @@ export interface GroupMethods extends WriteMethods {
   drop_database: { request: { name: string; expectedId?: DatabaseId }; response: { index: LogIndex } };
   import_begin: { request: { name: string; pageSize: number }; response: DatabaseId };
   import_pages: { request: { databaseId: DatabaseId; body: Uint8Array }; response: LogIndex };
-  /** `isUndone` marks a database that was replaced in a rollback and kept under a new name. */
-  import_finish: { request: { databaseId: DatabaseId; isUndone?: true }; response: LogIndex };
+  import_finish: { request: { databaseId: DatabaseId } & ImportState; response: LogIndex };
   /**
    * Like `import_finish`, but fails if the existing database changed after index `since`.
    */
   import_finish_unchanged: {
-    request: { databaseId: DatabaseId; since: LogIndex; isUndone?: true };
+    request: { databaseId: DatabaseId; since: LogIndex } & ImportState;
     response: LogIndex;
   };
   import_abort: { request: { databaseId: DatabaseId }; response: LogIndex };
@@ -95,6 +95,8 @@ export interface GroupMethods extends WriteMethods {
    * omitted, finishes the import `databaseId` and uses the imported database as the replacement.
    */
   rollback: { request: RollbackNames & { databaseId?: DatabaseId }; response: LogIndex };
+  /** Returns whether the database was paused. */
+  resume: { request: { name: string }; response: boolean };
   members: { request: Record<string, never>; response: MemberStatus[] };
   add_member: { request: NewMember; response: { id: NodeId } };
   remove_member: { request: { id: NodeId }; response: null };

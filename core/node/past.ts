@@ -21,6 +21,7 @@ import { AmbiguousTime, timeAt } from "../group/reads/index_at.ts";
 import { droppedBeforeToken } from "../group/reads/name_history.ts";
 import { NOTHING, type ReadPath } from "../group/reads/read_path.ts";
 import type { Storing, Uploads } from "../group/storage/uploads.ts";
+import type { DatabaseState } from "../pages/catalog.ts";
 import type { View } from "../pages/database.ts";
 import { presentAsView } from "../pages/database_header.ts";
 import { changeIndexOf } from "../pages/file_shape.ts";
@@ -41,6 +42,12 @@ interface PastDeps
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "unpack" | "pages">;
   readonly uploads: Uploads;
+}
+
+interface PastRestore extends Omit<RestoreAsOfOptions, "asOf"> {
+  readonly asOf?: AsOf | undefined;
+  /** Receives the state that the archive records, if the archive is the source. */
+  readonly onArchived?: (state: DatabaseState) => void;
 }
 
 /** A database at a point in time, as the pages of a file. */
@@ -196,7 +203,7 @@ export class Past {
   /** See `Databases.restoreAsOf`. Without `asOf`, the current state is copied. */
   async restore(
     name: string,
-    options: Omit<RestoreAsOfOptions, "asOf"> & { readonly asOf?: AsOf | undefined },
+    options: PastRestore,
     commit: Commit,
     replacing: Replacing | undefined = options.replace ? undefined : 0,
   ): Promise<RestoreAsOfResponse> {
@@ -230,7 +237,9 @@ export class Past {
     return await uploads.restoreFile(
       name,
       async (path) => {
-        shows = archivedPointInTime(await this.#fetch(from, asOf, path, found));
+        const restored = await this.#fetch(from, asOf, path, found);
+        shows = archivedPointInTime(restored);
+        options.onArchived?.(restored.isUndone ? "undone" : restored.isPaused ? "paused" : "live");
       },
       timeoutMs,
       replacing,

@@ -4,12 +4,14 @@ import type { LeaderCalls } from "../group/group_calls.ts";
 import type { RollbackOptions, RollbackResponse } from "../service/databases.ts";
 import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
+import { type OlderLeader, withState } from "./pausing.ts";
 
 interface RollbackDeps {
   readonly clock: Clock;
   readonly calls: LeaderCalls;
   readonly past: Past;
   readonly keyed: KeyedChanges;
+  readonly node: OlderLeader;
 }
 
 /** See `Databases.rollback`. This node copies the past state, and the leader swaps the names. */
@@ -18,15 +20,19 @@ export async function rollBack(
   name: string,
   options: RollbackOptions,
 ): Promise<RollbackResponse> {
-  const { target, keepAs, isNameGenerated, idempotencyKey, timeoutMs } = options;
+  const { target, keepAs, isNameGenerated, isPaused, idempotencyKey, timeoutMs } = options;
   const request = [
     "rollback",
     "database" in target ? target.database : pointInTimeOf(target),
     isNameGenerated ? null : keepAs,
+    ...isPaused ? ["paused"] : [],
   ];
   const { index, shows, keptAs } = await deps.keyed.run(
     { database: name, idempotencyKey, request, timeoutMs },
-    (commit) => swap(deps, name, options, (call, facts) => commit(call, { ...facts, keptAs: keepAs })),
+    (commit) => {
+      const finish = isPaused ? withState(commit, deps.node, () => "paused") : commit;
+      return swap(deps, name, options, (call, facts) => finish(call, { ...facts, keptAs: keepAs }));
+    },
   );
   return { index, ...shows && { shows }, keptAs };
 }

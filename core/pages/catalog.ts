@@ -25,7 +25,7 @@ export interface CatalogDatabase {
    * upload.
    */
   readonly visibleFrom: LogIndex | undefined;
-  /** The database's name history, oldest first. Set only if a rollback renamed the database. */
+  /** The database's name history, oldest first. Set only if a rollback renamed the database, or if it was paused. */
   readonly names?: readonly Naming[] | undefined;
 }
 
@@ -35,6 +35,27 @@ export interface Naming {
   readonly from: LogIndex;
   /** Whether a rollback replaced this database with another. */
   readonly isUndone?: true;
+  /** Whether the database got this name as a paused copy. */
+  readonly isPaused?: true;
+  /** The index of the entry that ended either state. */
+  readonly resumedAt?: LogIndex;
+}
+
+/** An `undone` database is paused too. */
+export type DatabaseState = "live" | "paused" | "undone";
+
+/** Returns the state after the entries through `index`, which must not precede the naming. */
+export function stateOf(naming: Naming | undefined, index: LogIndex): DatabaseState {
+  if (naming === undefined || (naming.resumedAt !== undefined && naming.resumedAt <= index)) return "live";
+  return naming.isUndone ? "undone" : naming.isPaused ? "paused" : "live";
+}
+
+/** Returns a name history as it was after the entries through `index`. */
+export function namesAt(names: readonly Naming[], index: LogIndex): Naming[] {
+  return names.filter(({ from }) => from <= index).map((naming) => {
+    const { resumedAt = 0, ...paused } = naming;
+    return resumedAt > index ? paused : naming;
+  });
 }
 
 /** Copies only the catalog's fields from a database. */

@@ -1,3 +1,4 @@
+import type { DatabaseState } from "../pages/catalog.ts";
 import type { NodeError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { FirstUseLimits } from "../base/tables/first_use.ts";
@@ -82,8 +83,8 @@ export interface Databases {
   /**
    * Validates a `.db` file and atomically creates or replaces a database with it.
    * @param replacing by default, an existing database is replaced unconditionally
-   * @param isUndone marks the database as a former version that a rollback replaced and kept under another
-   * name
+   * @param state by default, a replaced database keeps its state, and a new one is paused if it has timers or
+   * pending jobs
    */
   restore(
     name: string,
@@ -91,14 +92,14 @@ export interface Databases {
     timeoutMs: Milliseconds,
     replacing?: Replacing,
     idempotencyKey?: string,
-    isUndone?: boolean,
+    state?: DatabaseState,
   ): Promise<RestoredFile>;
   /**
    * Restores a database to a point in time. It is equivalent to `backup` followed by `restore`, but the data
-   * does not pass through the client.
+   * does not pass through the client. A new database from another one's history is paused.
    */
   restoreAsOf(name: string, options: RestoreAsOfOptions): Promise<RestoreAsOfResponse>;
-  /** Atomically creates a writable copy of a database. Fails with `database_exists` if the new name is taken. */
+  /** Atomically creates a writable, paused copy of a database. Fails with `database_exists` if the new name is taken. */
   branch(from: string, options: BranchOptions): Promise<RestoreAsOfResponse>;
   /**
    * Rolls a database back to one of its past states, or replaces it with another database. The rollback
@@ -106,6 +107,10 @@ export interface Databases {
    * acknowledged write is lost.
    */
   rollback(name: string, options: RollbackOptions): Promise<RollbackResponse>;
+  /** Makes a paused database live, and returns whether it was paused. */
+  resume(name: string, timeoutMs: Milliseconds): Promise<boolean>;
+  /** Whether the database is paused, from local state. Returns undefined if this node does not have it. */
+  isPaused(name: string): boolean | undefined;
   /**
    * Lists when a database changed, oldest first. Older changes are merged more coarsely, so the list has at
    * most about 300 items.
@@ -174,6 +179,8 @@ export interface RollbackOptions {
    * taken, unless it belongs to the rollback target.
    */
   readonly keepAs: string;
+  /** Whether to leave the resulting database paused. */
+  readonly isPaused?: boolean | undefined;
   /** Whether `keepAs` was generated automatically. If so, a retry may pass a different `keepAs`. */
   readonly isNameGenerated?: boolean | undefined;
   /** A retry with the same key returns the first result and changes nothing. */
@@ -199,6 +206,10 @@ export interface RestoredFile {
   readonly pageSize: number;
   /** Names the tables and indexes that could not be checked completely, if there are any. */
   readonly warnings?: readonly string[];
+  /** Set if the file has timers or pending jobs. */
+  readonly hasWork?: true;
+  /** Set if the call paused the database. */
+  readonly isPaused?: true;
 }
 
 export interface RestoreAsOfResponse extends RestoredFile {
@@ -273,6 +284,8 @@ export interface DatabaseDescription {
   readonly uploadedIndex?: LogIndex;
   /** Set if a rollback replaced this database and kept it under another name. */
   readonly isUndone?: true;
+  /** Set for such a database and for any other copy, until it is resumed. */
+  readonly isPaused?: true;
   /** In a fleet, the number of the name's current owner record. Every move raises it. */
   readonly epoch?: number;
   /** The oldest point in time that the responding node can read. */

@@ -19,10 +19,18 @@ export interface CheckedFile {
   readonly keyPages: number;
   /** Names the tables and indexes that could not be checked completely. */
   readonly warnings: readonly string[];
+  /** Whether the file has timers or pending jobs. */
+  readonly hasWork: boolean;
 }
 
 /** A file can have any number of indexes, but a response and a log event must stay small. */
 const WARNINGS_MAX = 100;
+/** By system table, the condition for rows that act without a request. A job that has failed for good does not. */
+const WORK = {
+  sqlite_walraft_timers: "1",
+  sqlite_walraft_cron: "1",
+  sqlite_walraft_jobs: "due_ms IS NOT NULL",
+};
 
 /**
  * Validates an uploaded file. Checks the header, page size and length, and runs `integrity_check`. The file
@@ -62,7 +70,7 @@ export async function checkDatabaseFile(
     });
     try {
       const warnings = checkContent(session, options.clock.nowMs() + options.runMsMax);
-      return { pageSize, pageCount, keyPages: session.keyPages(1), warnings };
+      return { pageSize, pageCount, keyPages: session.keyPages(1), warnings, hasWork: hasWork(session) };
     } finally {
       session.close();
     }
@@ -110,6 +118,16 @@ function checkContent(reader: ReaderSession, deadlineMs: Milliseconds): readonly
   const omitted = warnings.length - WARNINGS_MAX;
   if (omitted <= 0) return warnings;
   return [...warnings.slice(0, WARNINGS_MAX), `${omitted} more tables and indexes were only partly checked`];
+}
+
+function hasWork(reader: ReaderSession): boolean {
+  const session = reader.inspect(1);
+  const hasRow = (sql: string, ...values: string[]): boolean =>
+    session.guard(() => session.examine(`${sql} LIMIT 1`, values, () => true)).length > 0;
+  return Object.entries(WORK).some(([table, condition]) =>
+    hasRow("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?", table) &&
+    hasRow(`SELECT 1 FROM ${table} WHERE ${condition}`)
+  );
 }
 
 function invalid(reason: string): NodeError {

@@ -10,6 +10,7 @@ import { TAKE_ARCHIVE } from "./admin/take_archive.ts";
 import { TOKEN } from "./admin/token.ts";
 import { UNMARK } from "./admin/unmark.ts";
 import { BACKUP } from "./backup/backup.ts";
+import { RESUME } from "./backup/resume.ts";
 import { BRANCH } from "./backup/branch.ts";
 import { DROP } from "./backup/drop.ts";
 import { LOAD } from "./load/load.ts";
@@ -52,7 +53,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
   ["Running SQLite applications:", [MOUNT, ...FILES, COPY_PROGRAM]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
-  ["Backup and history:", [BACKUP, RESTORE, BRANCH, DIFF, ROLLBACK, TAKE_ARCHIVE]],
+  ["Backup and history:", [BACKUP, RESTORE, BRANCH, RESUME, DIFF, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],
   ["Several clusters:", [FLEET, MOVE]],
   ["Deployment and monitoring:", [INIT, INSTALL, CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],

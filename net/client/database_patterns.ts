@@ -2,7 +2,9 @@ import type { DatabaseInfo } from "./cluster/cluster_types.ts";
 
 /** Reports the databases that wildcard patterns skipped and the patterns that matched nothing. */
 export interface PatternReport {
-  /** The databases that matched a pattern but were skipped because they are copies saved by a rollback. */
+  /** The databases that matched a pattern but were skipped because they are paused. */
+  readonly paused: readonly string[];
+  /** Those among them that a rollback saved. */
   readonly undone: readonly string[];
   /** Patterns that selected no database. */
   readonly unmatched: readonly string[];
@@ -17,7 +19,7 @@ export interface PatternMatch extends PatternReport {
 export const SETTINGS_DATABASE = "_walraft";
 
 /**
- * Selects databases by name or pattern. The settings database and the copies kept by a rollback can be
+ * Selects databases by name or pattern. The settings database and paused copies can be
  * selected only by their exact names.
  */
 export function matchDatabases(
@@ -29,16 +31,17 @@ export function matchDatabases(
     .map((pattern) => ({ pattern, expression: toExpression(pattern) }));
   const unmatched = new Set(wildcards.map(({ pattern }) => pattern));
   const selected: DatabaseInfo[] = [];
-  const undone: string[] = [];
+  const skipped: DatabaseInfo[] = [];
   for (const database of databases) {
     const { name } = database;
     const matches = wildcards.filter(({ expression }) => expression.test(name));
-    if (named.has(name) || (matches.length > 0 && !database.undone && name !== SETTINGS_DATABASE)) {
+    if (named.has(name) || (matches.length > 0 && !database.paused && name !== SETTINGS_DATABASE)) {
       selected.push(database);
       for (const { pattern } of matches) unmatched.delete(pattern);
-    } else if (matches.length > 0 && database.undone) undone.push(name);
+    } else if (matches.length > 0 && database.paused) skipped.push(database);
   }
-  return { selected, undone, unmatched: [...unmatched] };
+  const undone = skipped.filter((each) => each.undone).map(({ name }) => name);
+  return { selected, paused: skipped.map(({ name }) => name), undone, unmatched: [...unmatched] };
 }
 
 function toExpression(pattern: string): RegExp {

@@ -51,7 +51,9 @@ export class FileSync {
     const chunks = chunksOf(bytes.length > 0 ? bytes : emptyDatabasePage(PAGE_BYTES));
     try {
       // This fails if the database has a change that is not saved yet.
-      this.#index = (await this.#node.restore(this.#name, chunks, LIMITS.requestMsMax, this.#index)).index;
+      this.#index =
+        (await this.#node.restore(this.#name, chunks, LIMITS.requestMsMax, this.#index, undefined, "live"))
+          .index;
     } catch (error) {
       this.#file.forget();
       if (!(error instanceof NodeError)) throw error;

@@ -24,7 +24,11 @@ export async function startTeams(
   const template = { ...name, from: "main", countMax, perMinuteMax };
   const rules = new GrantRules([{ ...name, claim: "team", modules: ["desk"], template }]);
   const node = (via: number, team: string) =>
-    new Access(cluster.node(via), { clock: cluster.network.clock, random: new SeededRandom(1) }).nodeFor({
+    new Access(cluster.node(via), {
+      clock: cluster.network.clock,
+      random: new SeededRandom(1),
+      provider: { rules } as never,
+    }).nodeFor({
       id: undefined,
       role: "client",
       grants: rules.grantsOf({ team }),

@@ -12,13 +12,15 @@ export interface LtxHeader {
   readonly pageCount: number;
   /** Set if a rollback replaced this database and kept it under a new name. */
   readonly isUndone?: true;
+  /** Set if the database is another kind of paused copy. */
+  readonly isPaused?: true;
   /** The range of file numbers that this file covers. A file that starts at 1 contains every page. */
   readonly first: number;
   readonly last: number;
   readonly timeMs: Milliseconds;
   /** Counts the times that `timeMs` has stepped back, from 1 to 255 and then from 1 again. */
   readonly clockRun?: number;
-  /** Set if the file has the same state as the previous one, and only records a clock step. */
+  /** Set if the file has the same state as the previous one, and only records a clock step or a resumption. */
   readonly isRepeat?: true;
   /** The log index of the database state after this file is applied. */
   readonly index: LogIndex;
@@ -55,9 +57,11 @@ const HAS_SNAPSHOT = 1;
 
 /**
  * Returns the id of the state that results from applying a file. The id does not depend on the file's level
- * and is never 0. It omits `clockRun` and `isRepeat`, which releases before 0.6 do not read.
+ * and is never 0. It omits `clockRun`, `isRepeat` and `isPaused`, which older releases do not read.
  */
-export function stateIdOf({ stamp, clockRun: _run, isRepeat: _repeat, ...header }: LtxHeader): number {
+export function stateIdOf(
+  { stamp, clockRun: _run, isRepeat: _repeat, isPaused: _paused, ...header }: LtxHeader,
+): number {
   const common = { ...header, first: 1, ...stamp && { stamp: { ...stamp, base: 0, hasSnapshot: false } } };
   return crc32(encodeHeader(common)) || 1;
 }
@@ -83,6 +87,7 @@ const WAL_BEGIN = 32;
 const OWN_FLAGS_AT = 83;
 const FLAG_UNDONE = 1;
 const FLAG_REPEAT = 2;
+const FLAG_PAUSED = 4;
 const CLOCK_RUN_AT = 82;
 
 const PAGE_SIZE_MIN = 512;
@@ -105,7 +110,11 @@ export function encodeHeader(header: LtxHeader): Uint8Array {
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
   view.setUint32(4, NO_DATABASE_CHECKSUM);
-  view.setUint8(OWN_FLAGS_AT, (header.isUndone ? FLAG_UNDONE : 0) | (header.isRepeat ? FLAG_REPEAT : 0));
+  view.setUint8(
+    OWN_FLAGS_AT,
+    (header.isUndone ? FLAG_UNDONE : 0) | (header.isRepeat ? FLAG_REPEAT : 0) |
+      (header.isPaused ? FLAG_PAUSED : 0),
+  );
   view.setUint8(CLOCK_RUN_AT, header.clockRun ?? 0);
   view.setUint32(8, header.pageSize);
   view.setUint32(12, header.pageCount);
@@ -172,6 +181,7 @@ export function decodeHeader(bytes: Uint8Array): LtxHeader {
     timeMs,
     ...view.getUint8(CLOCK_RUN_AT) !== 0 && { clockRun: view.getUint8(CLOCK_RUN_AT) },
     ...(view.getUint8(OWN_FLAGS_AT) & FLAG_REPEAT) !== 0 && { isRepeat: true },
+    ...(view.getUint8(OWN_FLAGS_AT) & FLAG_PAUSED) !== 0 && { isPaused: true },
     // Only files from other programs have an index outside the safe integer range.
     index: Number.isSafeInteger(index) ? index : 0,
     clusterHash: view.getUint32(64),

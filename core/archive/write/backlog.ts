@@ -117,7 +117,7 @@ export class Backlog {
         times.stepsBackAfter(before) && times.stepBelow(times.notBefore(index)!, before) !== undefined;
       for (const database of pages.visible()) {
         const index = changeIndexOf(database);
-        if (index > before || isMisdated(index)) this.add(database.name);
+        if (Math.max(index, database.resumedAt) > before || isMisdated(index)) this.add(database.name);
       }
       for (const { name, index } of changed.drops.values()) if (index > before) this.add(name);
     }

@@ -342,14 +342,15 @@ export class DatabaseArchive {
       index,
       clusterHash,
       databaseId: id % 2 ** 32,
-      ...(view.database.isUndone ? { isUndone: true } : {}),
+      ...view.database.state === "undone" && { isUndone: true },
+      ...view.database.state === "paused" && { isPaused: true },
       stamp: { owner: lease.owner.number, epoch, hash, base: 0, hasSnapshot: false },
     };
   }
 
   /**
    * If the newest file has the current state, returns the index under which to archive that state again. After a
-   * clock step, this is the step's index, so that a new file records the step.
+   * clock step or a resumption, this is that event's index, so that a new file records it.
    */
   #repeatIndex(newest: Newest, view: View): LogIndex | undefined {
     const { pages } = this.#deps;
@@ -358,7 +359,10 @@ export class DatabaseArchive {
       return undefined;
     }
     if (header.index < changeIndexOf(view.database) || header.index > pages.publishedIndex) return undefined;
-    return pages.times.stepBelow(header.timeMs, header.index) ?? header.index;
+    return Math.max(
+      pages.times.stepBelow(header.timeMs, header.index) ?? header.index,
+      view.database.resumedAt,
+    );
   }
 
   /**

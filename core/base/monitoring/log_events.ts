@@ -250,7 +250,6 @@ const ACCESS = {
     "warn",
     "`--jwks-database` was given more than once, and only the last value applies.",
   ],
-  jwks_copy_granted: ["warn", "The identity provider's users can access a copy of a database."],
 } satisfies EventTable;
 
 const CONNECTIONS = {

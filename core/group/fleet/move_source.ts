@@ -58,8 +58,8 @@ export class MoveSource {
     store.placements.requireServed(name);
     const database = reads.find(name);
     this.#deps.writes.catalog.fence.mounts?.requireUnmounted(name, "move");
-    if (database.isUndone) {
-      throw refusal(action, "a rollback replaced it, and its timers would start again; drop it or branch it");
+    if (database.tipState !== "live") {
+      throw refusal(action, "it is a paused copy, and its timers would start again; drop it or resume it");
     }
     const rounds = new PageRounds(database, pool.pages, clock);
     const { cluster: from, roster: { id: fleet } } = membership;

@@ -52,7 +52,7 @@ Deno.test("MoveSource.open() rejects a database or a target that cannot take par
       ["shop", "a", /already there/],
       ["shop", "c", /no member/],
       ["shop", "d", /no member/],
-      ["undone", "b", /rollback/],
+      ["undone", "b", /paused copy/],
     ] as const
   ) await rejects(open("other", name, to), { code: "fleet_refused", message });
   node.place(shop("away", 1, "b"));

@@ -39,6 +39,18 @@ Deno.test("a node that is down blocks no work, even after the others have restar
   await cluster.close();
 });
 
+Deno.test("no copy is made while a node that would not pause it is a member", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.execute("CREATE TABLE t (a)");
+  cluster.network.versions.set(3, PEER_VERSIONS.min);
+  await cluster.restart(3);
+  await ready(cluster, 1, 2, 3);
+  const branch = cluster.node(2).branch("main", { name: "copy", timeoutMs: 10_000 });
+  await rejects(cluster.finish(branch), /A paused copy requires this version .* node 3 last ran an older/);
+  deepStrictEqual([cluster.node(1).isPaused("copy"), raised(cluster)], [undefined, []]);
+  await cluster.close();
+});
+
 Deno.test("new formats are refused while any node last ran the last release, and nothing changes", async () => {
   const cluster = await NodeCluster.start(3);
   cluster.network.versions.set(3, PEER_VERSIONS.min);

@@ -489,7 +489,8 @@ export function describeDatabase(database: Database): DatabaseDescription {
     tip,
     checkpointIndex: checkpoint.index,
     ...(visibleFrom === undefined || visibleFrom === id ? {} : { uploadedIndex: visibleFrom }),
-    ...(database.isUndone ? { isUndone: true } : {}),
+    ...database.state === "undone" && { isUndone: true },
+    ...database.state !== "live" && { isPaused: true },
   };
 }
 

@@ -88,13 +88,18 @@ export class Uploads {
     try {
       await make(path);
       return await storing(async (commit) => {
-        const { pageSize, pageCount, keyPages, warnings } = await pool.checkFile(
+        const { pageSize, pageCount, keyPages, warnings, hasWork } = await pool.checkFile(
           store.groupId,
           path,
           this.#checkMsMax(path),
         );
         quotas.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
-        const facts = { pages: pageCount, pageSize, ...warnings.length > 0 && { warnings } };
+        const facts = {
+          pages: pageCount,
+          pageSize,
+          ...warnings.length > 0 && { warnings },
+          ...hasWork && { hasWork },
+        };
         if (replacing === "dry_run") return { index: 0, ...facts };
         const restored = await this.#import(name, path, facts, timeoutMs, replacing, commit);
         if (warnings.length > 0) {

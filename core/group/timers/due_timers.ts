@@ -9,6 +9,7 @@ import { AS_ROWS, isNothingSet, toRows } from "../../base/settings.ts";
 import { ACTIVE_CRON, CRON_SPAN } from "../../sql/procedures/built_in/cron_timers.ts";
 import { dueTimeOf } from "../../sql/procedures/built_in/former_due_time.ts";
 import { nextRunTime, TIMER_TABLE, type TimerRow } from "../../sql/procedures/built_in/timers.ts";
+import type { PageStore } from "../../pages/page_store.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
 
@@ -17,6 +18,7 @@ export interface DueTimersDeps {
   readonly events: EventSink;
   readonly reads: Pick<ReadPath, "query">;
   readonly writes: Pick<WritePath, "write">;
+  readonly store: Pick<PageStore, "findAtTip">;
 }
 
 const SELECT = `SELECT module, procedure, every_ms, moment, due_ms, error FROM ${TIMER_TABLE.name}`;
@@ -154,6 +156,10 @@ export class DueTimers {
    */
   async #claimRun(database: string, timer: Timer, error: string | undefined): Promise<void> {
     const { module, procedure, moment } = timer;
+    // A rollback may have given the name to a paused database since its timers were read.
+    if ((this.#deps.store.findAtTip(database)?.tipState ?? "live") !== "live") {
+      throw new NodeError("timeout", `Cannot run the timers of ${database}: it is paused`);
+    }
     const claim = JSON.stringify({ module, procedure, moment, error });
     const fire = { sql: callText("timers", "fire"), parameters: [claim] };
     const call = { sql: callText(module, procedure), parameters: ["null"] };

@@ -9,7 +9,7 @@ import { ReadFailures } from "../read_failures.ts";
 
 interface TimerRunnerDeps extends DueTimersDeps, ScheduledRunsDeps {
   readonly writes: DueTimersDeps["writes"] & ScheduledRunsDeps["writes"];
-  readonly store: Pick<PageStore, "find" | "placements">;
+  readonly store: Pick<PageStore, "find" | "findAtTip" | "placements">;
 }
 
 /** A database with timers. */
@@ -201,11 +201,9 @@ export class TimerRunner {
     let waitMs: Milliseconds;
     let dueMs: Milliseconds | undefined;
     try {
-      // Skip a database that was replaced in a rollback and kept under a new name. The same timers already
-      // run in its replacement.
-      const isUndone = store.find(timed.name)?.isUndone === true;
+      const isPaused = (store.find(timed.name)?.state ?? "live") !== "live";
       const hasMoved = store.placements.at(timed.name)?.state === "away";
-      waitMs = isUndone || hasMoved ? Infinity : await this.#check(timed);
+      waitMs = isPaused || hasMoved ? Infinity : await this.#check(timed);
       timed.failureCount = 0;
     } catch {
       waitMs = Math.min(RETRY_MS * 2 ** timed.failureCount, RETRY_MS_MAX);

@@ -39,6 +39,7 @@ const HELD = [
   "openPages",
   "openPageWriter",
   "clearMark",
+  "resume",
   "listConsumers",
   "acknowledge",
   "deleteConsumer",
@@ -68,6 +69,7 @@ export function withFleetRouting(node: Node): NodeService {
     query: (request) => routing.run(request, () => node.query(routing.withOwnIndex(request))),
     // To a caller that only compares indexes, an old copy looks like no database. Its next call is redirected.
     changeIndex: (name) => routing.isSuperseded(name) ? 0 : node.changeIndex(name),
+    isPaused: (name) => routing.isSuperseded(name) ? undefined : node.isPaused(name),
     schemaIndex: (name) => routing.isSuperseded(name) ? 0 : node.schemaIndex(name),
     live: (request, listener) => routing.live(request, listener),
     beginTransaction: (database, options) => routing.beginTransaction(database, options),

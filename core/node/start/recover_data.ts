@@ -308,7 +308,9 @@ class Salvage {
     const body = decodeEntryBody(data);
     const database = "databaseId" in body ? this.#store.get(body.databaseId) : undefined;
     // Applying an entry on top of a missing change would produce a state that never existed.
-    const needsPages = body.kind === "rollback" ? database?.visibleFrom === undefined : body.kind !== "drop";
+    const needsPages = body.kind === "rollback"
+      ? database?.visibleFrom === undefined
+      : body.kind !== "drop" && body.kind !== "resume";
     if (database !== undefined && needsPages && lacks(this.#breaks, inFile(database), index)) return;
     this.#store.append({ index, body: data, bodyPosition });
     const branch = body.kind === "branch" ? this.#store.get(index) : undefined;

@@ -131,7 +131,7 @@ export function formatDatabases(
 ): string {
   if (typeof databases === "string") return `databases unknown: ${databases}\n`;
   if (databases.length === 0) return "no databases\n";
-  const hasNotes = databases.some(({ undone }) => undone);
+  const hasNotes = databases.some(({ paused }) => paused);
   const hasClusters = databases.some(({ cluster }) => cluster !== undefined);
   return alignTable(
     [
@@ -150,7 +150,7 @@ export function formatDatabases(
       String(database.index),
       String(database.checkpointIndex),
       ...hasClusters ? [database.cluster ?? ""] : [],
-      ...hasNotes ? [database.undone ? "kept by a rollback" : ""] : [],
+      ...hasNotes ? [database.undone ? "kept by a rollback" : database.paused ? "paused" : ""] : [],
     ]),
     [false, true, true, true, true],
     columns,

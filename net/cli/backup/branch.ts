@@ -3,6 +3,7 @@ import { clientCommand, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { readState } from "./file_options.ts";
+import { notePaused } from "./paused_notes.ts";
 import { noteCorruptFiles } from "./restore_past.ts";
 
 export const BRANCH = clientCommand({
@@ -19,12 +20,13 @@ export const BRANCH = clientCommand({
   ],
   examples: ["walraft branch shop shop-test", "walraft branch shop shop-before --as-of 10m"],
   notes:
-    "A branch is an ordinary, independent database. Writes to it do not affect the original, and vice versa.",
+    `A branch is an independent database. Writes to it do not affect the original, and vice versa. It starts paused,
+so it repeats none of the original's timers and jobs until you run walraft resume.`,
   timeout: { ...UPLOAD, help: "time limit for the whole copy" },
   read: (given, reader) => ({ ...given, ...readState({ ...given, level: "linearizable" }, reader) }),
   async run({ database, branch, asOf, timeoutMs }, { client, output, signal }) {
     const options = { timeoutMs, signal, ...(asOf === undefined ? {} : { asOf }) };
-    const { index, pages, shows, damagedFiles, warning } = await client.database(database).branch(
+    const { index, pages, shows, damagedFiles } = await client.database(database).branch(
       branch,
       options,
     );
@@ -33,7 +35,7 @@ export const BRANCH = clientCommand({
       : ` with its last change at ${shows.time?.toISOString() ?? `index ${shows.index}`}`;
     output.stdout(`${branch}: a branch of ${database}${state}; ${pages} pages, index ${index}\n`);
     noteCorruptFiles(damagedFiles, output);
-    if (warning !== undefined) output.stderr(`Warning: ${warning}\n`);
+    notePaused(branch, { client, output });
     return EXIT.ok;
   },
 });

@@ -26,7 +26,7 @@ import { openSource, type Source } from "./source.ts";
 import { isStandardOutput, saveDatabase, targetName } from "./save_database.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { visible } from "../../common/visible_text.ts";
-import { hasUndoneMarker, setUndoneMarker } from "./undone_mark.ts";
+import { readMarker, stateOfFile, writeMarker } from "./state_marker.ts";
 import { checkSource, findContent, upload } from "./upload.ts";
 
 /** A database and its file. For `backup --all`, `file` is the directory. */
@@ -73,8 +73,8 @@ export async function runBackup(
       ? undefined
       : await findLocalPlace(name, file, level, context);
     const bytes = await saveDatabase(source, file, { ...call, local }, output, (n) => bar.update(n));
-    if (database === undefined) await setUndoneMarker(file, present.get(name)?.undone === true);
     if (!isStandardOutput(file)) {
+      await writeMarker(file, present.get(name));
       await saveRelease(name, file, { level, ...pointInTime }, await inClusterOf(name, context));
     }
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
@@ -225,12 +225,15 @@ async function restoreFile(
   // The index is outdated if a new range has begun.
   const { bytes: old, index } = range !== undefined && first.index > 0 ? await check() : first;
   const ifUnchangedSince = replace ? undefined : index;
-  const isUndone = database === undefined && await hasUndoneMarker(file);
+  const hasTables = old !== undefined;
+  const state = database === undefined
+    ? await readMarker(file)
+    : await stateOfFile(name, source.path, hasTables);
+  const isUndone = state !== undefined && "undone" in state;
   const send = (keeping: Keeping, from: Source) => {
-    const mark = isUndone && keeping.keepAs === undefined ? { undone: true } as const : {};
+    const mark = isUndone && keeping.keepAs !== undefined ? { paused: true } : state;
     return upload(context.client, name, from, { timeoutMs, ifUnchangedSince, ...mark, ...keeping }, context);
   };
-  const hasTables = old !== undefined;
   const { summary } = await replaceDatabase(
     { database: name, hasTables, keepCopy, keepsHistory: !isUndone, source, timeoutMs, send },
     context,

@@ -5,6 +5,7 @@ import type { ClientContext, ConnectionOptions } from "../connection/client_comm
 import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import type { OptionReader } from "../../options/option_reader.ts";
 import type { OptionSpec, OptionValues } from "../../options/option_spec.ts";
+import { notePaused } from "./paused_notes.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { printWarnings } from "./upload.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -74,7 +75,7 @@ export async function restorePast(
     await exists(database, context);
   const restore = (): Promise<RestoreAsOfResult> =>
     keepsCopy ? replaceKeepingCopy({ database, timeoutMs, send }, false, context) : send({});
-  const { index, pages, shows, damagedFiles, warning, warnings } = await withTokenWarning(
+  const { index, pages, shows, damagedFiles, paused, warnings } = await withTokenWarning(
     database,
     context,
     restore,
@@ -92,7 +93,7 @@ export async function restorePast(
   );
   noteCorruptFiles(damagedFiles, output);
   printWarnings(database, warnings, output);
-  if (warning !== undefined) output.stderr(`Warning: ${warning}\n`);
+  if (paused) notePaused(database, context);
   await noteRestOfMount([database], context);
   return EXIT.ok;
 }

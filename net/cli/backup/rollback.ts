@@ -6,6 +6,7 @@ import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { readState } from "./file_options.ts";
 import { noteRestOfMount } from "./mount_groups.ts";
+import { noteDueTimers, notePaused } from "./paused_notes.ts";
 import { noteCorruptFiles } from "./restore_past.ts";
 
 export const ROLLBACK = clientCommand({
@@ -38,6 +39,12 @@ export const ROLLBACK = clientCommand({
       value: "NAME",
       help: "name under which the current state is kept (default: NAME-undone-DATE-TIME, in UTC)",
     },
+    {
+      kind: "boolean",
+      default: false,
+      name: "paused",
+      help: "leave the database paused, so that no overdue timer runs before walraft resume",
+    },
   ],
   examples: [
     "walraft rollback shop --as-of 10m",
@@ -66,11 +73,11 @@ a time. If the time is only in the archive, each gets its own last archived stat
     }
     return { ...given, steps };
   },
-  async run({ steps: given, keepAs, urls, timeoutMs }, context) {
+  async run({ steps: given, keepAs, paused, urls, timeoutMs }, context) {
     const { client, output, signal } = context;
     const isJoint = given.length > 1;
     const steps = isJoint ? await prepareJointly(given, context) : given;
-    const options = { timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
+    const options = { paused, timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
     const undo: Step[] = [];
     let printFailure: unknown;
     // A closed pipe must not stop the command between two databases.
@@ -87,7 +94,9 @@ a time. If the time is only in the archive, each gets its own last archived stat
         undo.push({ name, target: { to: result.keptAs } });
         print(explain({ name, target }, urls.join(), result, isJoint));
         noteCorruptFiles(result.damagedFiles, output);
-        if (result.warning !== undefined) output.stderr(`Warning: ${result.warning}\n`);
+        if (paused) notePaused(name, context);
+        const advice = paused ? "they run when you resume it" : "to stop them, roll back again with --paused";
+        await noteDueTimers(name, result.index, advice, context);
         if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(name));
       }
     } finally {

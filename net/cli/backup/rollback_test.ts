@@ -11,6 +11,9 @@ async function run(command: string, line: string) {
   const whole = node.script;
   node.script = (request, self) => {
     if (!request.path.startsWith("/v1/databases/shop")) return whole(request, self);
+    if (request.path.endsWith("/query")) {
+      return answer({ columns: ["result"], types: [null], rows: [["[]"]], index: 12 });
+    }
     asked.push(request.json ?? request.method);
     const shows = request.json?.to ? null : { time: "2025-12-20T09:59:58.120Z", index: 7, source: "log" };
     return answer({ index: 12, kept_as: request.json?.keep_as ?? "shop-undone", shows, damaged_files: [] });
@@ -35,6 +38,7 @@ The previous state of shop is kept as the database shop-undone.
   const { asked, out } = await run("rollback", "shop --to shop-undone --keep-as attempt");
   assert.deepEqual(asked, [{ to: "shop-undone", keep_as: "attempt", timeout_ms: 600_000 }]);
   assert.match(out, /^Rolled back: shop is the database previously named shop-undone \(index 12\)/);
+  assert.equal((await run("rollback", "shop --as-of 7 --paused")).asked[0].paused, true);
   assert.deepEqual(await run("drop", "shop"), {
     code: 0,
     asked: ["DELETE"],

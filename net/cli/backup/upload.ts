@@ -12,6 +12,7 @@ import { checkNoLeftovers } from "./leftovers.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "./source.ts";
 import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
+import { notePaused } from "./paused_notes.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { withTokenWarning } from "./restored_tokens.ts";
 
@@ -121,6 +122,7 @@ interface UploadOptions {
   readonly ifUnchangedSince: number | undefined;
   /** Marks the database as a copy that a rollback kept. */
   readonly undone?: true;
+  readonly paused?: boolean;
   /** Keeps the replaced database under this name. */
   readonly keepAs?: string;
 }
@@ -166,8 +168,13 @@ export async function upload(
         source.path === undefined ? open() : open,
         { ...options, signal, ...(ifUnchangedSince === undefined ? {} : { ifUnchangedSince }) },
       );
-    const { pages, index, warnings } = await withTokenWarning(database, { client, output, signal }, restore);
+    const { pages, index, warnings, paused } = await withTokenWarning(
+      database,
+      { client, output, signal },
+      restore,
+    );
     printWarnings(database, warnings, output);
+    if (paused) notePaused(database, { client, output });
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {
     const isSent = source.bytes === undefined || sent >= source.bytes;

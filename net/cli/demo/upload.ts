@@ -7,7 +7,7 @@ const ATTEMPTS_MAX = 5;
 export async function upload(db: Database, open: () => ReadableStream<Uint8Array>): Promise<void> {
   for (let attempt = 1;; attempt++) {
     try {
-      return void await db.restore(open);
+      return void await db.restore(open, { paused: false });
     } catch (error) {
       if (attempt === ATTEMPTS_MAX || !isWalraftError(error) || error.retry === "never") throw error;
     }

@@ -61,11 +61,11 @@ export async function select(
   const { patterns, fromCluster } = options;
   const found = new Map<string, Selected>();
   for (const { source, databases, moves } of listings) {
-    for (const { name, bytes, undone } of matchDatabases(databases, patterns).selected) {
+    for (const { name, bytes, paused } of matchDatabases(databases, patterns).selected) {
       const refusal = name === SETTINGS_DATABASE
         ? "every cluster has its own settings database"
-        : undone && (options.balance || !targets.includes(source))
-        ? "it is a copy that a rollback kept; drop it, or branch it and move the branch"
+        : paused && (options.balance || !targets.includes(source))
+        ? "it is a paused copy; drop it or resume it"
         : undefined;
       // This listing fails if two clusters serve the name. Otherwise, the database has just moved.
       if (found.has(name) && name !== SETTINGS_DATABASE) {

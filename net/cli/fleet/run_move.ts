@@ -139,13 +139,15 @@ function noteLeftBehind(
     const { name: cluster } = listing.source;
     if (cluster !== (fromCluster ?? cluster)) continue;
     const matched = matchDatabases(listing.databases, patterns);
-    const { selected, undone } = fromCluster === undefined
+    const { selected, paused } = fromCluster === undefined
       ? matched
       : matchDatabases(listing.databases, ["*"]);
-    if (undone.length > 0) {
-      const advice = fromCluster === undefined ? "" : `; drop them before walraft fleet leave ${cluster}`;
+    if (paused.length > 0) {
+      const advice = fromCluster === undefined
+        ? ""
+        : `; drop or resume them before walraft fleet leave ${cluster}`;
       output.stderr(
-        `Note: cluster ${cluster} keeps the copies that a rollback saved: ${undone.join(", ")}${advice}\n`,
+        `Note: cluster ${cluster} keeps its paused copies: ${paused.join(", ")}${advice}\n`,
       );
     }
     const [example, ...more] = new Set(selected).difference(new Set(matched.selected));

@@ -4,6 +4,7 @@ import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";
 import { type Keeping, replaceDatabase } from "../backup/kept_copy.ts";
+import { stateOfFile } from "../backup/state_marker.ts";
 import { buildNativeFile, type ScriptOutcome, sendScript } from "./load_script.ts";
 import { otherFormat } from "../backup/other_formats.ts";
 import { shellQuote } from "../backup/shell_word.ts";
@@ -193,14 +194,18 @@ async function uploadLocalFile(
 }
 
 /** @param index the log index at which the database was inspected */
-function uploadFile(
+async function uploadFile(
   { database, replace, keepCopy, timeoutMs }: LoadOptions,
   source: Source,
   { hasTables, index }: { readonly hasTables: boolean; readonly index: number },
   context: ClientContext,
 ): Promise<Uploaded> {
-  const options = { timeoutMs, ifUnchangedSince: replace ? undefined : index };
+  const options = {
+    timeoutMs,
+    ifUnchangedSince: replace ? undefined : index,
+    ...await stateOfFile(database, source.path, hasTables),
+  };
   const send = (keeping: Keeping, file: Source): Promise<Uploaded> =>
     upload(context.client, database, file, { ...options, ...keeping }, context);
-  return replaceDatabase({ database, hasTables, keepCopy, source, timeoutMs, send }, context);
+  return await replaceDatabase({ database, hasTables, keepCopy, source, timeoutMs, send }, context);
 }

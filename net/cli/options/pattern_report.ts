@@ -4,13 +4,13 @@ import type { PatternReport } from "../../client/mod.ts";
  * Returns notes about the `--databases` patterns, for standard error. They list any skipped databases and any
  * patterns that matched nothing.
  */
-export function describePatterns({ undone, unmatched }: PatternReport, databases: readonly string[]): string {
+export function describePatterns({ paused, unmatched }: PatternReport, databases: readonly string[]): string {
   // Next to a name, such as a template's, a pattern is expected to match nothing at first.
   const describeUnmatched = databases.every((name) => name.includes("*"))
     ? (pattern: string) => `No database matches ${pattern}; a name without * creates a database\n`
     : (pattern: string) => `Skipped ${pattern}: it matches no database yet\n`;
   return [
-    ...undone.map((name) => `Skipped ${name}: a rollback kept it; specify its exact name to include it\n`),
+    ...paused.map((name) => `Skipped ${name}: it is a paused copy; specify its exact name to include it\n`),
     ...unmatched.map(describeUnmatched),
   ].join("");
 }

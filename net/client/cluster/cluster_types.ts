@@ -20,11 +20,10 @@ export interface DatabaseInfo {
   readonly checkpointIndex: number;
   /** The log index at which the database was uploaded or restored. Absent if it was created empty. */
   readonly uploadedIndex?: number | undefined;
-  /**
-   * True if a rollback created this database to keep the previous state. Such a database has paused timers,
-   * and wildcard patterns do not match it.
-   */
+  /** True if a rollback created this database to keep the previous state. */
   readonly undone?: true | undefined;
+  /** True for such a database and any other copy, until it is resumed. It runs no timers, and no pattern matches it. */
+  readonly paused?: true | undefined;
   /** The oldest log index that the responding node can read with `asOf`. Absent if the node does not report it. */
   readonly historyIndex?: number | undefined;
   readonly historyTime?: Date | undefined;
@@ -218,6 +217,7 @@ export function toDatabaseInfo(value: unknown): DatabaseInfo {
     checkpointIndex: asNumber(json.checkpoint_index),
     ...(typeof json.uploaded_index === "number" ? { uploadedIndex: json.uploaded_index } : {}),
     ...(json.undone === true ? { undone: true } : {}),
+    ...(json.paused === true || json.undone === true ? { paused: true } : {}),
     ...(typeof json.history_index === "number" ? { historyIndex: json.history_index } : {}),
     ...(typeof json.history_time === "string" ? { historyTime: new Date(json.history_time) } : {}),
   };

@@ -17,7 +17,7 @@ import { PatternSource } from "./pattern_source.ts";
 export interface PatternWorkerOptions extends JobWorkerOptions {
   /**
    * Database names or patterns such as `team-*`. Patterns also match databases that are created later, but
-   * not the copies that rollbacks keep. Databases in which the token may not take jobs are skipped.
+   * not paused copies. Databases in which the token may not take jobs are skipped.
    */
   readonly databases: string | readonly string[];
   /**

@@ -42,8 +42,8 @@ export interface RestoreAsOfResult {
   readonly shows: PastMoment;
   /** Archive files that were corrupt or missing. They may have contained later changes. */
   readonly damagedFiles: readonly string[];
-  /** Present if the new copy's name matches a grant for end users. */
-  readonly warning?: string;
+  /** Present if the call paused the database. See `resume()`. */
+  readonly paused?: true;
   /** Names the tables and indexes that the node could check only partly, if there are any. */
   readonly warnings?: readonly string[];
 }
@@ -63,9 +63,11 @@ export type RollbackOptions = RollbackTarget & CallOptions & {
    * with the time in UTC.
    */
   readonly keepAs?: string;
+  /** Whether to leave the database paused, so that no overdue timer runs before `resume()`. */
+  readonly paused?: boolean;
 };
 
-export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damagedFiles" | "warning"> {
+export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damagedFiles"> {
   /** The name of the database that holds the previous state. `rollback({ to: keptAs })` restores it. */
   readonly keptAs: string;
   /** The last change that the database now includes. It is undefined if the rollback used the `to` option. */
@@ -115,7 +117,7 @@ export function toRestoreAsOfResult(response: Response): RestoreAsOfResult {
     pages: response.pages as number,
     shows: toPastPointInTime(response.shows as PointInTimeResponse),
     damagedFiles: response.damaged_files as string[],
-    ...(typeof response.warning === "string" && { warning: response.warning }),
+    ...response.paused === true && { paused: true },
   };
 }
 
@@ -125,7 +127,6 @@ export function toRollbackResult(response: Response): RollbackResult {
     keptAs: response.kept_as as string,
     shows: response.shows === null ? undefined : toPastPointInTime(response.shows as PointInTimeResponse),
     damagedFiles: response.damaged_files as string[],
-    ...(typeof response.warning === "string" && { warning: response.warning }),
   };
 }
 

@@ -6,6 +6,7 @@ import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { report } from "../parts/messages.ts";
+import { reportPaused } from "../parts/report_paused.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
 import { clientFor, storedToken, type ViewProps } from "../session.ts";
@@ -37,9 +38,8 @@ export function UploadDialog({ client, database, me, onDatabasesChanged, onClose
     setShare(0);
     try {
       const uploader = clientFor(storedToken(), watch, uploadFetch(setShare));
-      // Do not overwrite a database that was created after the dialog opened.
-      const condition = exists ? keeping : { ifUnchangedSince: 0 };
-      await uploader.database(name).restore(file, { signal: end.current.signal, ...condition });
+      const options = { signal: end.current.signal, ...exists ? keeping : creating(name, file) };
+      if ((await uploader.database(name).restore(file, options)).paused) reportPaused(name);
     } finally {
       setShare(undefined);
     }
@@ -134,4 +134,9 @@ function useDatabaseNames(client: ViewProps["client"]): ReadonlySet<string> {
     );
   }, [client]);
   return names;
+}
+
+/** Does not overwrite a database that was created after the dialog opened, and does not pause its own backup. */
+function creating(name: string, file: File): { readonly ifUnchangedSince: 0; readonly paused?: false } {
+  return { ifUnchangedSince: 0, ...file.name === `${name}.db` && { paused: false } };
 }

@@ -106,9 +106,8 @@ export function RestoreDialog(
 }
 
 export function reportWarnings(
-  { damagedFiles, warning }: { readonly damagedFiles: readonly string[]; readonly warning?: string },
+  { damagedFiles }: { readonly damagedFiles: readonly string[] },
 ): void {
-  if (warning !== undefined) showError("The copy's name matches a grant", warning);
   if (damagedFiles.length === 0) return;
   showError(
     "Later changes may be missing because archive files are corrupt or missing",

@@ -3,6 +3,7 @@ import type { AsOf, Database } from "../../client/mod.ts";
 import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report } from "../parts/messages.ts";
+import { reportPaused } from "../parts/report_paused.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
 import { reportWarnings } from "./back_dialogs.tsx";
@@ -23,6 +24,7 @@ export function BranchDialog({ database, asOf, when, proposed, onMade, onClose }
     requireDatabaseName(name);
     reportWarnings(await database.branch(name, asOf === undefined ? {} : { asOf }));
     report(`Created ${name}, a branch of ${database.name}`);
+    reportPaused(name);
     onMade();
     go({ view: "data", database: name, rest: [] });
   };
@@ -36,6 +38,7 @@ export function BranchDialog({ database, asOf, when, proposed, onMade, onClose }
       <p>
         Creates a copy of {database.name} as it{" "}
         {when === undefined ? "is now" : `was at ${when}`}. Writes to either database do not affect the other.
+        The branch starts paused, so it repeats no timer or job.
       </p>
       <TextField
         label="Branch name"

@@ -18,6 +18,7 @@ import { ADMIN, type Credential, type Principal } from "../../common/principal.t
 import type { ProviderTokens } from "./provider/provider_tokens.ts";
 import type { SignedTokens } from "./signed_tokens.ts";
 import { type CredentialDeps, StoredCredential, wrongToken } from "./stored_credential.ts";
+import { withoutPaused } from "./paused_databases.ts";
 import { TenantCreation } from "./tenant_creation.ts";
 import { digestOf, idOf, isAccount, isSame, type KeptToken, principalOf, Tokens } from "./tokens.ts";
 import { UserCalls } from "./user_calls.ts";
@@ -104,7 +105,12 @@ export class Access {
     this.#signed = signed;
     this.#provider = provider;
     this.#copying = rewritingVectorIndexes(keepingMeaning(node));
-    this.#tenants = new TenantCreation(node, clock, events, this.#copying);
+    this.#tenants = new TenantCreation(
+      withoutPaused(node, (name) => this.claimFor(name) !== undefined),
+      clock,
+      events,
+      this.#copying,
+    );
     this.#events = events;
     this.#credentials = { node, tokens: this.tokens, clock };
     if (this.#admin === undefined) return;
@@ -239,14 +245,9 @@ export class Access {
     return this.#relay?.fleetFor(principal, this);
   }
 
-  /** Logs and returns a warning if end users could select this new copy of another database. */
-  warnAboutCopy(database: string): string | undefined {
-    const claim = this.#provider?.rules.claimFor(database);
-    if (claim === undefined) return undefined;
-    const advice = `end users whose "${claim}" claim selects ${database} can call its procedures; ` +
-      "unless it is meant to be a tenant, keep the copy under a name that matches no grant";
-    this.#events?.event("jwks_copy_granted", { database, advice });
-    return advice;
+  /** Returns the claim through which end users can select a live database with this name, if there is one. */
+  claimFor(database: string): string | undefined {
+    return this.#provider?.rules.claimFor(database);
   }
 
   #admit(token: string, digest: Uint8Array, id: string): Principal | Promise<Principal> {

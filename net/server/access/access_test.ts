@@ -310,6 +310,7 @@ const CALLS: {
   checkpoint: ["admin", (node) => node.checkpoint("shop", "passive", 1_000)],
   cluster: ["nothing", (node) => node.cluster()],
   traffic: ["nothing", (node) => node.traffic()],
+  isPaused: ["nothing", (node) => node.isPaused("main")],
   mayAwaitRestore: ["nothing", (node) => node.mayAwaitRestore()],
   httpAddresses: ["nothing", (node) => node.httpAddresses()],
   addMember: ["admin", (node) => node.addMember({ raftAddress: "", httpAddress: "" }, 1_000)],

@@ -1,5 +1,5 @@
 /** Tests how `Access` authenticates each kind of token, without a cluster. */
-import { deepStrictEqual, match, rejects, strictEqual, throws } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -172,8 +172,9 @@ Deno.test("Access logs why it forbids an end user's call, and warns about a copy
     database: "main",
     reason,
   }]]);
-  for (const database of ["main", "maine", "other"]) strictEqual(access.warnAboutCopy(database), undefined);
-  const advice = access.warnAboutCopy("team-copy");
-  match(advice!, /"org" claim selects team-copy/);
-  deepStrictEqual(events, [["jwks_copy_granted", { database: "team-copy", advice }]]);
+  deepStrictEqual(["main", "other", "team-copy"].map((name) => access.claimFor(name)), [
+    undefined,
+    undefined,
+    "org",
+  ]);
 });

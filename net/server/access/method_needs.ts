@@ -59,6 +59,7 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   httpAddresses: "nothing",
   traits: "nothing",
   changeIndex: "nothing",
+  isPaused: "nothing",
   schemaIndex: "nothing",
   watch: "nothing",
   keepMysqlText: "nothing",
@@ -112,6 +113,7 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   dropDatabase: { need: "schema", revocation: "first" },
   restore: { need: "schema", revocation: "first" },
   restoreAsOf: { need: "schema", revocation: "first" },
+  resume: { need: "schema", revocation: "first" },
   rollback: { need: "schema", revocation: "first" },
   // Writing raw pages can change anything, including the schema.
   openPageWriter: { need: "schema", revocation: { afterward: (writer) => writer.close() } },

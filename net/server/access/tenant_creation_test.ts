@@ -36,6 +36,23 @@ Deno.test("the first authorized call creates a database exactly once", async () 
   await cluster.close();
 });
 
+Deno.test("a claim selects no paused copy, even on a node that has not received it yet", async () => {
+  const { cluster, add, read, watch, tickets } = await startTeams();
+  await cluster.finish(add(1, "red"));
+  cluster.network.partition([3], [1, 2]);
+  await cluster.branch("team-red", "team-red-copy");
+  const early = rejects(add(3, "red-copy"), /paused copy/);
+  cluster.network.partition([3], [1, 2], false);
+  await cluster.finish(early);
+  for (const use of [add, read, watch]) {
+    await rejects(cluster.finish<unknown>(use(2, "red-copy")), { code: "forbidden", message: /paused copy/ });
+  }
+  await cluster.finish(cluster.node(2).resume("team-red-copy", TIMEOUT_MS));
+  await cluster.finish(add(1, "red-copy"));
+  equal(await tickets("red-copy"), 2);
+  await cluster.close();
+});
+
 Deno.test("a dropped or renamed database is recreated only by an administrator", async () => {
   const { cluster, add, read, watch, tickets, drop } = await startTeams();
   const admin = cluster.node(2);

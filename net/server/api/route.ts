@@ -17,6 +17,7 @@ export type RouteId =
   | "restore_as_of"
   | "branch"
   | "rollback"
+  | "resume"
   | "history"
   | "changes"
   | "diff"

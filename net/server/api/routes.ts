@@ -214,6 +214,18 @@ export const ROUTES: readonly Route[] = [
     ],
   },
   {
+    id: "resume",
+    method: "POST",
+    path: `${DATABASE}/resume`,
+    needs: "schema",
+    summary: "Make a paused copy live, so that its timers run, and patterns and sign-in claims select it",
+    takes: "body",
+    request: "ResumeRequest",
+    status: 200,
+    response: "Resumed",
+    errors: [...BODY, ...CHANGE, "database_not_found", "statement_refused"],
+  },
+  {
     id: "history",
     method: "GET",
     path: `${DATABASE}/history`,

@@ -246,6 +246,16 @@ export const RollbackRequestBody = z.strictObject({
   keep_as: DatabaseName.optional().describe(
     "The name under which to keep the current state. Default: NAME-undone-DATE-TIME",
   ),
+  paused: z.boolean().default(false).describe(
+    "If true, the database is left paused, so that no overdue timer runs",
+  ),
+  timeout_ms: TimeoutMs,
+});
+
+export const ResumeRequestBody = z.strictObject({
+  confirm: z.boolean().default(false).describe(
+    "Required if an end user's claim can select the database's name",
+  ),
   timeout_ms: TimeoutMs,
 });
 
@@ -425,7 +435,11 @@ export const RestoreQuery = TimeoutQuery.extend({
   ),
   undone: z.enum(["true", "false"]).optional().describe(
     "Marks the database as a copy that a rollback kept, like the undone flag in the list of databases. " +
-      "Its timers are paused, and patterns such as customer-* skip it",
+      "Such a copy is paused",
+  ),
+  paused: z.enum(["true", "false"]).optional().describe(
+    "Whether the database is paused. By default, a replaced database keeps its state, and a new one is paused if " +
+      "the file has timers or pending jobs",
   ),
 });
 
@@ -505,6 +519,7 @@ export const REQUEST_SCHEMAS = {
   DiffRequest: DiffRequestBody,
   DiffAllRequest: DiffAllRequestBody,
   RollbackRequest: RollbackRequestBody,
+  ResumeRequest: ResumeRequestBody,
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,

@@ -8,7 +8,7 @@ import { pauseAfterPoll, queryNext } from "./next_jobs.ts";
 
 /** The jobs that a worker wants, and the access that its token has. */
 export interface JobSelection {
-  readonly node: Pick<NodeService, "watch" | "query" | "listDatabases">;
+  readonly node: Pick<NodeService, "watch" | "query" | "listDatabases" | "isPaused">;
   readonly principal: Principal;
   /** Job names or patterns. */
   readonly names: readonly string[];
@@ -160,9 +160,8 @@ export class ReadyDatabases {
     try {
       const { next_ms: nextMs } = await queryNext(node, name, JSON.stringify({ names }));
       if (nextMs === null || databases.includes(name)) return nextMs;
-      // A copy that a rollback kept has duplicates of the original's jobs, so only its exact name selects it.
-      const [database] = await node.listDatabases("stale", { prefix: name, limit: 1 });
-      return database?.name === name && database.isUndone !== true ? nextMs : null;
+      // A paused copy has duplicates of the original's jobs, so only its exact name selects it.
+      return node.isPaused(name) === false ? nextMs : null;
     } catch (error) {
       const code = error instanceof NodeError ? error.code : undefined;
       if (code === "unauthorized") this.stop();

@@ -316,7 +316,7 @@ class DatabasesRun {
         await fleet?.requireCurrent(name, file);
         await this.#options.prepare(name, file.path);
       };
-      const database = { directory: name, name, onBytes, prepare };
+      const database = { directory: name, name, isWhole: true, onBytes, prepare };
       const { summary, loss, timeMs } = await restoreOne(
         this.#source,
         database,

@@ -12,6 +12,7 @@ import { findReplaced } from "../fleet_restore.ts";
 import { type Keeping, replaceDatabase } from "../kept_copy.ts";
 import { noteRestOfMount } from "../mount_groups.ts";
 import { openSource } from "../source.ts";
+import { notePaused } from "../paused_notes.ts";
 import { explainUnknownOutcome } from "../unknown_outcome.ts";
 import { printWarnings } from "../upload.ts";
 import type { ArchiveSource, FetchedDatabase } from "./archive_source.ts";
@@ -49,6 +50,8 @@ interface OneDatabase {
    */
   readonly directory: string;
   readonly name: string;
+  /** Whether all of the archive's databases are being restored. */
+  readonly isWhole?: boolean;
   /** Receives the size of each chunk that is downloaded or uploaded. */
   readonly onBytes: (count: number) => void;
   /** Runs before the upload, to check the state or to copy anything that the database depends on. */
@@ -58,7 +61,7 @@ interface OneDatabase {
 /** @throws NoState, DatabaseExists */
 export async function restoreOne(
   source: ArchiveSource,
-  { directory, name, onBytes, prepare }: OneDatabase,
+  { directory, name, isWhole = false, onBytes, prepare }: OneDatabase,
   { asOf, replace, keepCopy, timeoutMs }: RestoreOptions,
   context: ClientContext,
 ): Promise<RestoredState> {
@@ -87,12 +90,16 @@ export async function restoreOne(
     });
   };
   const call = { timeoutMs, signal, ...(replace ? {} : { ifUnchangedSince: index }) };
-  // A rollback saves the previous state as a separate database and marks it as a copy. The archive records
-  // that mark. Preserve the mark only if the name is unchanged. Under another name, the copy becomes an
-  // ordinary database, like a branch.
-  const isUndone = file.isUndone === true && name === directory;
+  const isUndone = file.isUndone === true && name === directory && (old === undefined || isWhole);
+  // A copy under another name is paused. A replaced database keeps its state, unless the whole archive is restored.
+  const paused = name !== directory || file.isUndone === true || file.isPaused === true;
   const send = (keeping: Keeping) => {
-    const options = { ...call, ...keeping, ...isUndone && keeping.keepAs === undefined && { undone: true } };
+    const state = isUndone && keeping.keepAs === undefined
+      ? { undone: true }
+      : old === undefined || isWhole
+      ? { paused }
+      : {};
+    const options = { ...call, ...keeping, ...state };
     return withTokenWarning(name, context, () => client.database(name).restore(open, options)).catch(
       (error) => {
         throw explainUnknownOutcome(error, name);
@@ -100,7 +107,7 @@ export async function restoreOne(
     );
   };
   const fetched = await openSource(file.path, context);
-  const { warnings } = await replaceDatabase(
+  const restored = await replaceDatabase(
     {
       database: name,
       hasTables: old !== undefined,
@@ -112,7 +119,8 @@ export async function restoreOne(
     },
     context,
   );
-  printWarnings(name, warnings, context.output);
+  printWarnings(name, restored.warnings, context.output);
+  if (restored.paused) notePaused(name, context);
   const replaced = old === undefined ? "" : `; it replaced ${formatBytes(old)}`;
   const size = formatBytes(file.pageCount * file.pageSize);
   return {

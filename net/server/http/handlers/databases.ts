@@ -148,6 +148,8 @@ export async function unmark(exchange: Exchange): Promise<HttpResponse> {
   return exchange.respond(200, { was_marked: wasMarked } satisfies ResponseBody<"Unmarked">);
 }
 
+const STATES = { true: "paused", false: "live" } as const;
+
 /** `PUT /v1/databases/{database}` */
 export async function restore(exchange: Exchange): Promise<HttpResponse> {
   const { database: name, adminKey: idempotencyKey } = exchange;
@@ -161,17 +163,23 @@ export async function restore(exchange: Exchange): Promise<HttpResponse> {
     );
   }
   const parts = readChunks(exchange.request.body, exchange.deps.uploadBytesMax, query.timeout_ms);
-  const { index, pages, pageSize, warnings } = await exchange.copyingNode.restore(
+  const { index, pages, pageSize, warnings, isPaused } = await exchange.copyingNode.restore(
     name,
     parts,
     query.timeout_ms,
     replacing,
     replacing === "dry_run" ? undefined : idempotencyKey,
-    query.undone === "true",
+    query.undone === "true" ? "undone" : query.paused && STATES[query.paused],
   );
   return exchange.respond(
     200,
-    { index, pages, page_size: pageSize, ...warnings && { warnings: [...warnings] } } satisfies ResponseBody<
+    {
+      index,
+      pages,
+      page_size: pageSize,
+      ...warnings && { warnings: [...warnings] },
+      ...isPaused && { paused: true },
+    } satisfies ResponseBody<
       "RestoreAnswer"
     >,
     index,
@@ -206,6 +214,7 @@ function toDatabaseBody(description: DatabaseDescription): ResponseBody<"Databas
     uploaded_index: description.uploadedIndex,
     epoch: description.epoch,
     undone: description.isUndone,
+    paused: description.isPaused,
     history_index: description.history?.index,
     history_time: wallMs === undefined ? undefined : new Date(wallMs).toISOString(),
   };

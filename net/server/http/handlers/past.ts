@@ -1,4 +1,4 @@
-/** Handlers for point-in-time operations: restore, branch, rollback and history. */
+/** Handlers for point-in-time operations: restore, branch, rollback, resume and history. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import { undoneName } from "../../../../core/service/undone_name.ts";
 import type { PointInTimeInfo, RestoreAsOfResponse } from "../../../../core/service/databases.ts";
@@ -7,6 +7,7 @@ import {
   BranchRequestBody,
   HistoryQuery,
   RestoreAsOfRequestBody,
+  ResumeRequestBody,
   RollbackRequestBody,
   toAsOf,
 } from "../../api/schemas.ts";
@@ -29,10 +30,7 @@ export async function restoreAsOf(exchange: Exchange): Promise<HttpResponse> {
     idempotencyKey: exchange.adminKey,
     timeoutMs,
   };
-  const { database, deps: { access } } = exchange;
-  const made = await exchange.copyingNode.restoreAsOf(database, options);
-  const isCopy = from !== undefined && from !== database;
-  return restoredResponse(exchange, 200, made, isCopy ? access.warnAboutCopy(database) : undefined);
+  return restoredResponse(exchange, 200, await exchange.copyingNode.restoreAsOf(exchange.database, options));
 }
 
 /** `POST /v1/databases/{database}/branches` */
@@ -41,16 +39,15 @@ export async function branch(exchange: Exchange): Promise<HttpResponse> {
   const asOf = pointInTime === undefined ? undefined : toAsOf(pointInTime);
   const options = { name, asOf, idempotencyKey: exchange.adminKey, timeoutMs };
   const made = await exchange.copyingNode.branch(exchange.database, options);
-  return restoredResponse(exchange, 201, made, exchange.deps.access.warnAboutCopy(name));
+  return restoredResponse(exchange, 201, made);
 }
 
 function restoredResponse(
   exchange: Exchange,
   status: 200 | 201,
   made: RestoreAsOfResponse,
-  warning: string | undefined,
 ): HttpResponse {
-  const { index, pages, pageSize, shows, warnings } = made;
+  const { index, pages, pageSize, shows, warnings, isPaused } = made;
   const response: ResponseBody<"RestoreAsOfAnswer"> = {
     index,
     pages,
@@ -58,7 +55,7 @@ function restoredResponse(
     shows: describePointInTime(shows),
     damaged_files: [...shows.damaged],
     ...warnings && { warnings: [...warnings] },
-    ...warning && { warning },
+    ...isPaused && { paused: true },
   };
   return exchange.respond(status, response, index);
 }
@@ -77,7 +74,7 @@ const SAME_SECOND_MAX = 20;
 
 /** `POST /v1/databases/{database}/rollback` */
 export async function rollback(exchange: Exchange): Promise<HttpResponse> {
-  const { as_of: pointInTime, to, keep_as: chosen, timeout_ms: timeoutMs } = await exchange.body(
+  const { as_of: pointInTime, to, keep_as: chosen, paused, timeout_ms: timeoutMs } = await exchange.body(
     RollbackRequestBody,
   );
   const { database, adminKey: idempotencyKey, deps: { clock } } = exchange;
@@ -90,15 +87,20 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
   for (let count = 1;; count++) {
     const keepAs = chosen ?? undoneName(database, clock.wallMs(), count);
     try {
-      const options = { target, keepAs, isNameGenerated: chosen === undefined, idempotencyKey, timeoutMs };
+      const options = {
+        target,
+        keepAs,
+        isNameGenerated: chosen === undefined,
+        isPaused: paused,
+        idempotencyKey,
+        timeoutMs,
+      };
       const { index, shows, keptAs = keepAs } = await exchange.copyingNode.rollback(database, options);
-      const warning = exchange.deps.access.warnAboutCopy(keptAs);
       const response: ResponseBody<"RollbackAnswer"> = {
         index,
         kept_as: keptAs,
         shows: shows === undefined ? null : describePointInTime(shows),
         damaged_files: [...shows?.damaged ?? []],
-        ...warning && { warning },
       };
       return exchange.respond(200, response, index);
     } catch (error) {
@@ -106,6 +108,22 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
       if (!isTaken || chosen !== undefined || count === SAME_SECOND_MAX) throw error;
     }
   }
+}
+
+/** `POST /v1/databases/{database}/resume` */
+export async function resume(exchange: Exchange): Promise<HttpResponse> {
+  const { confirm, timeout_ms: timeoutMs } = await exchange.body(ResumeRequestBody);
+  const { database, node } = exchange;
+  const respond = (wasPaused: boolean): HttpResponse =>
+    exchange.respond(200, { was_paused: wasPaused } satisfies ResponseBody<"Resumed">);
+  const claim = confirm ? undefined : exchange.deps.access.claimFor(database);
+  if (claim === undefined) return respond(await node.resume(database, timeoutMs));
+  if (!(await node.describeDatabase(database)).isPaused) return respond(false);
+  throw new NodeError(
+    "bad_request",
+    `Cannot resume ${database} without \`confirm\`: end users whose "${claim}" claim selects it could then call its procedures`,
+    { field: "confirm" },
+  );
 }
 
 /** `GET /v1/databases/{database}/history` */

@@ -102,21 +102,24 @@ Deno.test("a rollback targets a point in time or a database, and keeps the old s
   }
 });
 
-Deno.test("a copy whose name matches a grant is created with a warning", async () => {
+Deno.test("resuming a copy whose name matches a grant needs a confirmation", async () => {
   const { node, clock } = appFixture();
+  const describe = node.describeDatabase.bind(node);
+  node.describeDatabase = async (name) => ({
+    ...await describe("main"),
+    ...name !== "team-live" && { isPaused: true },
+  });
   const rules = new GrantRules([{ prefix: "team-", claim: "teams", suffix: "", modules: ["desk"] }]);
   const provider = { rules } as ProviderTokens;
   const fixture = appFixture({ access: new Access(node, { clock, random: new SeededRandom(1), provider }) });
-  const cases: readonly (readonly [string, object, boolean])[] = [
-    ["main/branches", { name: "team-copy" }, true],
-    ["main/branches", { name: "copy-team" }, false],
-    ["team-new/restore", { as_of: 7, from: "main" }, true],
-    ["main/rollback", { as_of: 7, keep_as: "team-old" }, true],
-    ["main/rollback", { as_of: 7 }, false],
-  ];
-  for (const [path, body, warns] of cases) {
-    const request = { method: "POST", target: `/v1/databases/${path}`, body: JSON.stringify(body) };
-    const { status, text } = await send(fixture, request);
-    assert.deepEqual([status < 300, "warning" in JSON.parse(text)], [true, warns], text);
-  }
+  const resume = async (name: string, body = "{}") =>
+    (await send(fixture, { method: "POST", target: `/v1/databases/${name}/resume`, body })).text;
+  assert.match(await resume("team-copy"), /"teams\\" claim selects it.*"field":"confirm"/);
+  assert.equal(await resume("team-live"), '{"was_paused":false}');
+  assert.equal(await resume("team-copy", '{"confirm":true}'), '{"was_paused":true}');
+  await resume("copy-team");
+  assert.deepEqual(node.calls.filter((call) => call.startsWith("resume")), [
+    "resume(team-copy)",
+    "resume(copy-team)",
+  ]);
 });

@@ -1,0 +1,52 @@
+/** The messages of the commands that pause a database, or that bring back a state whose timers are due. */
+import { callBuiltIn } from "../../client/jobs/built_in_call.ts";
+import { describeError } from "../terminal/describe_error.ts";
+import type { ClientContext } from "../connection/client_command.ts";
+import { visible } from "../../common/visible_text.ts";
+
+interface Timer {
+  readonly module: string;
+  readonly procedure: string;
+  readonly due_ms: number;
+}
+
+export function notePaused(name: string, { client, output }: Pick<ClientContext, "client" | "output">): void {
+  output.stderr(
+    `Note: ${name} is paused, so it runs no timers, and neither patterns nor sign-in claims select it.\n` +
+      `  To resume: walraft resume ${name} --url ${client.nodes.urls.join()}\n`,
+  );
+}
+
+/**
+ * Names the timers that are due, because one may delete the recovered rows again. It never fails the command.
+ * @param index the state to read, because the timers may already have run. Default: the current state.
+ */
+export async function noteDueTimers(
+  name: string,
+  index: number | undefined,
+  advice: string,
+  { client, output, signal }: ClientContext,
+): Promise<void> {
+  const list = async (asOf: number | undefined): Promise<Timer[]> => {
+    const options = { signal, ...asOf !== undefined && { asOf } };
+    return await callBuiltIn(
+      (sql, values) => client.database(name).query(sql, values, options),
+      "timers.list",
+      {},
+    );
+  };
+  try {
+    // A cluster without history has only the current state.
+    const timers = await list(index).catch(() => list(undefined));
+    const due = timers.filter(({ due_ms }) => due_ms <= Date.now());
+    if (due.length === 0) return;
+    const names = due.map(({ module, procedure }) => `${module}.${procedure}`).join(", ");
+    output.stderr(
+      `Note: these timers of ${name} are due, and may change the recovered rows: ${
+        visible(names)
+      }; ${advice}\n`,
+    );
+  } catch (error) {
+    if (!signal.aborted) output.stderr(`Note: cannot list the timers of ${name}: ${describeError(error)}\n`);
+  }
+}

@@ -5,6 +5,8 @@ import type { Clock, Disk, EventSink } from "../base/ports.ts";
 const RESERVE_PATH = "reserve";
 /** Interval between checks for free space while the disk is full. */
 const TRY_MS = 1_000;
+/** Long enough to checkpoint and delete the history. */
+const SHORT_MS = 10_000;
 /**
  * The fraction of a full disk's remaining space that one write may use. The rest is for votes, membership
  * changes and checkpoints that shorten the log.
@@ -42,6 +44,7 @@ export class DiskReserve {
   #isFull = false;
   #triedMs = -Infinity;
   #waiting: (() => void)[] = [];
+  #refusedMs = -Infinity;
   /** The log position up to which the last measurement guarantees space for a checkpoint. */
   #safePosition: LogPosition = 0;
 
@@ -71,6 +74,11 @@ export class DiskReserve {
     return this.#isFull;
   }
 
+  /** Whether the disk is full, or a large write has just been rejected. Its retry needs the history's space. */
+  get isShort(): boolean {
+    return this.#isFull || this.#deps.clock.nowMs() - this.#refusedMs < SHORT_MS;
+  }
+
   /** Marks the disk as full and deletes the reserve file. Returns whether that freed any space. */
   release(): boolean {
     const { disk, events, bytes } = this.#deps;
@@ -83,6 +91,11 @@ export class DiskReserve {
   /** The free space, not counting a released reserve. It is negative if the reserve is partly used. */
   get spareBytes(): number {
     return this.#deps.disk.freeBytes() - (this.#isFull ? this.#deps.bytes : 0);
+  }
+
+  /** Returns the free space that no checkpoint needs. */
+  unclaimedBytes(): number {
+    return this.spareBytes - this.#deps.checkpointNeed();
   }
 
   /** Whether the disk has space for a single log append of this size. */
@@ -106,7 +119,9 @@ export class DiskReserve {
    */
   missingForCheckpoint(bytes: number, addedBytes: number): number {
     const isSmall = bytes + addedBytes <= (1 - CHECKPOINT_SHARE) * this.#deps.bytes;
-    return isSmall || this.#isFull ? 0 : Math.max(0, bytes + addedBytes - this.#headroom());
+    const missing = isSmall || this.#isFull ? 0 : Math.max(0, bytes + addedBytes - this.#headroom());
+    if (missing > 0) this.#refusedMs = this.#deps.clock.nowMs();
+    return missing;
   }
 
   /** Marks the disk as full if a checkpoint may soon lack space. Call after every append. */

@@ -137,6 +137,9 @@ export interface ClusterStatus {
    * protocol tests.
    */
   readonly retainMs?: Milliseconds;
+  /** Whether `retainMs` is the default, which the operator has not asked for. */
+  readonly isRetainDefault?: boolean | undefined;
+  readonly historyLimit?: HistoryLimit;
   /** The statements that are quarantined because they crashed executors. Omitted only in protocol tests. */
   readonly refusedStatements?: readonly RefusedStatement[];
   /** Omitted if there are none, or if the leader does not respond. */
@@ -147,6 +150,9 @@ export interface ClusterStatus {
   readonly archive?: ArchiveStatus | undefined;
   readonly members: readonly MemberStatus[];
 }
+
+/** The limit that determines how far a node's history reaches. */
+export type HistoryLimit = "retain" | "log_bytes" | "disk";
 
 /** The leader's archive status. A follower's copy may be a second old. */
 export interface ArchiveStatus {

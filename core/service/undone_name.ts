@@ -2,16 +2,17 @@
 import { LIMITS } from "../base/limits.ts";
 import { timeText } from "../base/text/time_text.ts";
 
-const SUFFIX = /-undone-\d{8}-\d{6}(?:-\d+)?$/;
+const SUFFIX = /-undone-\d{8}-\d{6}(?:-\d+)?(?:-auto(?:-[0-9a-f]+)?)?$/;
 
 /**
  * Returns a name such as `shop-undone-20261220-101500`, with the time in UTC. A long name is truncated.
  *
  * @param count distinguishes rollbacks within one second, starting at 1
+ * @param ending marks a copy that the next replacement of its database may drop: `-auto`, or `-auto-HASH`
  */
-export function undoneName(name: string, wallMs: number, count: number): string {
+export function undoneName(name: string, wallMs: number, count: number, ending = ""): string {
   const time = timeText(wallMs).slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
-  return withSuffix(name, `-undone-${time}${count === 1 ? "" : `-${count}`}`);
+  return withSuffix(name, `-undone-${time}${count === 1 ? "" : `-${count}`}${ending}`);
 }
 
 /** Whether `keepAs` has the form that `undoneName` returns for this database. */

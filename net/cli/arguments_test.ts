@@ -44,7 +44,7 @@ Deno.test("parseCommandLine() applies the serve defaults, so a single node needs
     readers: undefined,
     processes: "auto",
     memory: undefined,
-    retainMs: 0,
+    retainMs: undefined,
     logBytes: 1_073_741_824,
     pagePatches: "auto",
     checkpointBytes: undefined,

@@ -1,3 +1,4 @@
+import { LIMITS } from "../../core/base/limits.ts";
 import type { ArchiveOptions } from "../../core/archive/archive_options.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { divideMemory, MEMORY_BYTES_MIN } from "../../core/base/resources/memory_budget.ts";
@@ -231,7 +232,7 @@ export function drawPlan(random: SeededRandom): Plan {
       checkpointBytes: random.pick([16 * KIB, 64 * KIB, 512 * KIB]),
       checkpointAgeMs: random.pick([500, 3_000, 60_000]),
       appendBytesMax: random.pick([1, 16 * KIB, 1_024 * KIB]),
-      retainMs: random.pick([0, 0, 0, 1_000, 10_000]),
+      retainMs: random.pick([0, LIMITS.retainMsDefault, LIMITS.retainMsDefault, 1_000, 10_000]),
       logBytesMax: random.pick([512 * KIB, 2_048 * KIB, 64 * 1_024 * KIB]),
       leadershipReturnMs: random.pick([20, 200, 60_000]),
     },

@@ -87,6 +87,13 @@ export const CLUSTER_LIMITS = {
   checkpointsWaitingMax: 64,
   /** Maximum number of timestamps kept for point-in-time reads, at 16 bytes each. With one day of history, the resolution is 1.3 s. */
   historyTimesMax: 65_536,
+  /** The default of `--retain`. A mistake is often noticed only the next morning. */
+  retainMsDefault: 24 * 3_600_000,
+  /**
+   * A log entry is deleted at most this long after it has left `--retain`, unless a reader or a reachable node needs it.
+   * Deleted rows then do not linger in a quiet cluster, and a node that was down for minutes needs no snapshot.
+   */
+  logExpiryMs: 3_600_000,
   /** History that every node keeps while a database's change feed has a reader. It covers a failover and a reconnect. */
   feedWindowMs: 60_000,
   /**

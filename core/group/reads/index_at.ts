@@ -35,7 +35,7 @@ export async function indexAt(
       "view_expired",
       `Cannot read as of ${
         timeText(wallMs)
-      }: this node's history begins ${begin}; raise --retain to keep more history`,
+      }: this node's history begins ${begin}; walraft status shows what limits it`,
     );
   }
   const index = await scan(range, wallMs, store, log, clock);

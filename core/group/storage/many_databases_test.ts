@@ -148,6 +148,8 @@ Deno.test("each tick examines a different subset of the changed databases", asyn
   await cluster.finish(Promise.all(names.map(async (name) => {
     const databaseId = await catalog.beginImport(name, shape.pageSize, Infinity);
     await catalog.importPages(databaseId, encodePages(frames, { ...shape, databaseId })[0]!, Infinity);
+    // The pages of an upload are no history, unlike those of a visible database.
+    store.get(databaseId)!.visibleFrom = databaseId;
   })));
   ok(
     metric(cluster.node(1), "log_bytes") > 0.7 * MIB,

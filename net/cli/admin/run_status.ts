@@ -1,5 +1,6 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { timeText } from "../../../core/base/text/time_text.ts";
+import { formatDuration } from "../../options/amount.ts";
 import type { ArchiveInfo, Client, ClientOptions, ClusterInfo, DatabaseInfo } from "../../client/mod.ts";
 import { groupMounts, type Mount } from "../../client/cluster/mount_report.ts";
 import { diskWarnings } from "../../client/cluster/disk_report.ts";
@@ -41,9 +42,9 @@ export function formatStatus(
     `committed ${cluster.commitIndex}  tip ${cluster.tip}${
       cluster.changing ? "  (membership change in progress)" : ""
     }\n` +
-    `reported by node ${cluster.nodeId} (${cluster.role})\n${formatArchive(cluster.archive)}\n${
-      trouble.map((line) => `trouble: ${line}\n`).join("")
-    }${trouble.length === 0 ? "" : "\n"}`;
+    `reported by node ${cluster.nodeId} (${cluster.role})\n${formatHistory(cluster, databases)}${
+      formatArchive(cluster.archive)
+    }\n${trouble.map((line) => `trouble: ${line}\n`).join("")}${trouble.length === 0 ? "" : "\n"}`;
   const members = alignTable(
     [
       "id",
@@ -102,6 +103,27 @@ function statusJson(
         largestDatabases: traffic.largest,
       },
   });
+}
+
+const HISTORY_LIMITS = { log_bytes: "--log-bytes", disk: "free disk space" } as const;
+
+/** Formats how far back the responding node can read, which a single database's history may not reach. */
+function formatHistory(
+  { retainMs, historyLimit }: ClusterInfo,
+  databases: readonly DatabaseInfo[] | string,
+): string {
+  if (retainMs === 0) return "history off, because --retain is 0\n";
+  if (retainMs === undefined || typeof databases === "string") return "";
+  const oldestMs = databases.reduce(
+    (ms, { historyTime }) => Math.min(ms, historyTime?.getTime() ?? ms),
+    Infinity,
+  );
+  if (oldestMs === Infinity) return "";
+  const reachMs = Math.max(0, Date.now() - oldestMs);
+  const limit = historyLimit === undefined || historyLimit === "retain"
+    ? `kept for ${formatDuration(retainMs)}`
+    : `limited by ${HISTORY_LIMITS[historyLimit]}`;
+  return `history back to ${timeText(oldestMs)} (${roughDuration(reachMs)}), ${limit}\n`;
 }
 
 /** Formats the archive's lag, upload interval and last verification. */

@@ -10,7 +10,7 @@ import {
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
-import { runStatus } from "./run_status.ts";
+import { formatStatus, runStatus } from "./run_status.ts";
 
 const options = (url: string, timeoutMs = 5_000) => ({ urls: [url], token: undefined, timeoutMs });
 
@@ -37,6 +37,20 @@ Deno.test("status shows members and databases", async () => {
       "",
     ].join("\n"),
   );
+});
+
+Deno.test("status shows how far back history reaches, and what limits it", () => {
+  const databases = [3, 1].map((hours) => ({
+    name: "a",
+    bytes: 0,
+    historyTime: new Date(Date.now() - hours * 3_600_000),
+  }));
+  const line = (history: object) =>
+    formatStatus({ members: [], ...history }, databases, undefined).split("\n")[2];
+  const retainMs = 86_400_000;
+  assert.match(line({ retainMs, historyLimit: "retain" }), /^history back to 20\S+ \(3 h\), kept for 1d$/);
+  assert.match(line({ retainMs, historyLimit: "log_bytes" }), /\(3 h\), limited by --log-bytes$/);
+  assert.equal(line({ retainMs: 0 }), "history off, because --retain is 0");
 });
 
 Deno.test("status exits with 1 and lists no databases when there is no leader", async () => {

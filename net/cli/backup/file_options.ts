@@ -35,8 +35,7 @@ export const STATE = [
     kind: "text",
     name: "as-of",
     value: "TIME",
-    help:
-      `read the state at this time, such as ${TIME_EXAMPLE}, 10m, or a log index; needs serve --retain or --archive`,
+    help: `read the state at this time, such as ${TIME_EXAMPLE}, 10m, or a log index`,
   },
 ] as const satisfies readonly OptionSpec[];
 

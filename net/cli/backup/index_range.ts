@@ -46,7 +46,9 @@ export class RangeChange {
       if (name === SETTINGS_DATABASE) continue;
       // An upload ends a database's history in any case. Its kept copy or the archive can undo the restore.
       if (await includes(name) && (replace || await isEmpty(name, this.#context))) continue;
-      const isRetained = cluster?.retainMs !== 0 && await hasEarlierTables(database, this.#context);
+      // Positions that skip changes are worse than losing the default history.
+      const isRetained = cluster?.retainMs !== 0 && !cluster?.retainIsDefault &&
+        await hasEarlierTables(database, this.#context);
       if (!isRetained && !await hasConsumers(name, this.#context)) continue;
       this.#warn(`new ones would discard the history of ${visible(name)}`);
       return false;

@@ -14,7 +14,7 @@ interface Scene extends Pick<ClientCluster, "client" | "cluster" | "db"> {
   hasNewRange(): Promise<boolean>;
 }
 
-function scene(name: string, retainMs: number, body: (scene: Scene) => Promise<void>): void {
+function scene(name: string, retainMs: number | undefined, body: (scene: Scene) => Promise<void>): void {
   Deno.test(`restore --all ${name}`, async () => {
     await using cleanup = new AsyncDisposableStack();
     const directory = cleanup.adopt(
@@ -22,7 +22,10 @@ function scene(name: string, retainMs: number, body: (scene: Scene) => Promise<v
       (path) => Deno.remove(path, { recursive: true }),
     );
     Deno.writeTextFileSync(`${directory}/_walraft.origin`, '{"version":1,"clusterId":"another"}');
-    const cluster = await NodeCluster.start(1, { retainMs });
+    const cluster = await NodeCluster.start(1, {
+      retainMs: retainMs ?? 60_000,
+      isRetainDefault: retainMs === undefined,
+    });
     const { client, db } = new ClientCluster(cluster);
     const restore: Scene["restore"] = async (names, replace) => {
       for (const each of names) {
@@ -89,7 +92,13 @@ scene("keeps the history of a database whose tables were dropped", HOUR_MS, asyn
   deepStrictEqual((await db.query("SELECT a FROM t", [], { asOf: index })).rows, [{ a: 1 }]);
 });
 
-scene("keeps the range without --retain only for another database's consumer", 0, async (scene) => {
+scene("gives up the default history of another database", undefined, async ({ db, restore, hasNewRange }) => {
+  for (const sql of ["CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"]) await db.execute(sql);
+  strictEqual(await restore(["shop"], true), "");
+  ok(await hasNewRange());
+});
+
+scene("keeps the range with --retain 0 only for another database's consumer", 0, async (scene) => {
   const { db, restore, hasNewRange } = scene;
   await db.execute("CREATE TABLE t (a)");
   await db.execute("INSERT INTO t VALUES (1)");

@@ -1,7 +1,7 @@
 /** Backs up several databases at one log index. */
 import { type BackupOptions, type Client, isWalraftError } from "../../client/mod.ts";
 
-/** Without `--retain`, a checkpoint can discard the index before all downloads have begun. That is rare. */
+/** With `--retain 0`, a checkpoint can discard the index before all downloads have begun. That is rare. */
 const ATTEMPTS_MAX = 5;
 
 /** A download that has begun, so that the node keeps its state. */
@@ -45,7 +45,9 @@ export async function backUpJointly(
       );
       if (options.asOf === undefined && (indexes.size > 1 || hasExpired)) {
         if (attempt < ATTEMPTS_MAX) continue;
-        throw new Error(`Cannot save ${names.join(", ")} at one log index; try again, or set serve --retain`);
+        throw new Error(
+          `Cannot save ${names.join(", ")} at one log index; try again, or raise serve --retain`,
+        );
       }
       const results = await saveAll(names, starts, isAllOrNothing, save);
       const index = indexes.size === 1 ? downloads[0]!.index : undefined;

@@ -1,12 +1,12 @@
 /**
  * Keeps a copy of a database before it is replaced, in two cases. A source without tables is usually a mistake, such as
- * the dump of a misspelled path. And a restore must be reversible under `--retain`, which does not cover a replaced
- * database.
+ * the dump of a misspelled path. And a restore must be reversible, although history does not cover a replaced database.
  */
 import { tmpdir } from "node:os";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { crc32 } from "../../../core/codec/crc32.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
-import { undoneName } from "../../../core/service/undone_name.ts";
+import { isUndoneNameOf, undoneName } from "../../../core/service/undone_name.ts";
 import { Client, isWalraftError } from "../../client/mod.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
 import type { ClientContext } from "../connection/client_command.ts";
@@ -16,6 +16,9 @@ import { rereadable, type Source } from "./source.ts";
 
 /** The errors of a token or a database that permits no rollback. */
 const NO_ROLLBACK = ["forbidden", "statement_refused", "bad_request", "database_not_found"];
+
+/** Every copy's name starts with at least this much of its database's name. */
+const UNTRUNCATED_LENGTH = 20;
 
 /** The client option that keeps the replaced database under another name. */
 export interface Keeping {
@@ -34,7 +37,7 @@ interface FileReplacement<Result> extends Omit<Replacement<Result>, "send"> {
   readonly hasTables: boolean;
   /** Default: true. */
   readonly keepCopy?: boolean | undefined;
-  /** Whether the replacement must be reversible if the cluster has `--retain`. */
+  /** Whether the replacement must be reversible if the cluster keeps history. */
   readonly keepsHistory?: boolean;
   readonly source: Source;
   readonly send: (keeping: Keeping, source: Source) => Promise<Result>;
@@ -60,7 +63,7 @@ export async function replaceDatabase<Result>(
 
 /**
  * Replaces an existing database, and prints a warning that names its copy.
- * @param isEmpty whether the reason is a source without tables, rather than `--retain`
+ * @param isEmpty whether the reason is a source without tables, rather than history
  */
 export async function replaceKeepingCopy<Result>(
   replacement: Replacement<Result>,
@@ -72,16 +75,18 @@ export async function replaceKeepingCopy<Result>(
   // An upload never follows a move, so this fails before a copy is left in the wrong cluster.
   const { routes } = Client.depsOf(client).runner.router;
   if (routes.of(database) !== routes.home) return await send({});
-  const reason = isEmpty ? "the source has no tables" : "the cluster has --retain but no archive";
+  const reason = isEmpty ? "the source has no tables" : "the cluster has no archive";
   const warn = (where: string, undo: string): void =>
     output.stderr(
       `Warning: ${reason}, so the previous contents of ${database} were kept ${where}. ` +
         "Pass --keep-copy=false to keep nothing. " +
         `To undo the replacement, run walraft ${undo}\n`,
     );
-  const kept = await keepAsDatabase(replacement);
+  const isAutomatic = !isEmpty && (await client.cluster({ signal: context.signal })).retainIsDefault === true;
+  const kept = await keepAsDatabase(replacement, isAutomatic ? automaticEnding(database) : "");
   if ("keptAs" in kept) {
     warn(`as database ${kept.keptAs}`, `rollback ${database} --to ${kept.keptAs}`);
+    if (isAutomatic) await dropOlderCopies(database, kept.keptAs, context);
     return kept.result;
   }
   const saved = isEmpty ? await saveCopy(database, timeoutMs, context) : kept;
@@ -101,6 +106,34 @@ export async function replaceKeepingCopy<Result>(
     );
   }
   return result;
+}
+
+/** Long names that start alike must not take each other's copies for their own. */
+function automaticEnding(database: string): string {
+  if (database.length <= UNTRUNCATED_LENGTH) return "-auto";
+  return `-auto-${crc32(new TextEncoder().encode(database)).toString(16)}`;
+}
+
+/** Keeps a nightly replacement from filling the disk. A copy that was written to or resumed stays. */
+async function dropOlderCopies(
+  database: string,
+  newest: string,
+  { client, output, signal }: ClientContext,
+): Promise<void> {
+  try {
+    const databases = await client.databases({ prefix: database.slice(0, UNTRUNCATED_LENGTH), signal });
+    const newestIndex = databases.find(({ name }) => name === newest)?.uploadedIndex ?? 0;
+    for (const { name, undone, index, uploadedIndex = 0 } of databases) {
+      const isUnchanged = undone === true && index === uploadedIndex;
+      const isAutomatic = name.endsWith(automaticEnding(database)) && isUndoneNameOf(database, name);
+      if (!isAutomatic || !isUnchanged || uploadedIndex >= newestIndex) continue;
+      await client.dropDatabase(name, { signal });
+      output.stderr(`Dropped the older copy ${name}; to keep every copy, start the nodes with --retain\n`);
+    }
+  } catch (error) {
+    if (!isWalraftError(error)) throw error;
+    output.stderr(`Note: cannot drop the older copies of ${database}: ${error.message}\n`);
+  }
 }
 
 /** An archive keeps a replaced database. The Raft log keeps only one that a rollback has renamed. */
@@ -142,9 +175,10 @@ async function saveCopy(
 /** Tries names for the copy until the leader accepts one. Long database names share them, because they are truncated. */
 async function keepAsDatabase<Result>(
   { database, send }: Replacement<Result>,
+  ending: string,
 ): Promise<{ readonly result: Result; readonly keptAs: string } | { readonly problem: string }> {
   for (let count = 1;; count++) {
-    const keepAs = undoneName(database, Date.now(), count);
+    const keepAs = undoneName(database, Date.now(), count, ending);
     try {
       return { result: await send({ keepAs }), keptAs: keepAs };
     } catch (error) {

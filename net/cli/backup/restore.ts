@@ -37,7 +37,7 @@ export const RESTORE = clientCommand({
         "restore every database in an archive (s3://BUCKET/PREFIX or a directory), or every NAME.db file in a directory",
     },
     replaceOption("overwrite existing databases, discarding any later writes"),
-    { ...KEEP_COPY, help: `${KEEP_COPY.help}, or if the cluster has --retain but no archive` },
+    { ...KEEP_COPY, help: `${KEEP_COPY.help}, or if the cluster has history but no archive` },
     ...PAST,
     { kind: "list", name: "skip", value: "NAME", help: "with --all and an archive, leave out this database" },
     {

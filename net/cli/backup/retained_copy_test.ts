@@ -1,4 +1,4 @@
-/** `restore --replace` in a cluster that has --retain but no archive. */
+/** `restore --replace` in a cluster that has history but no archive. */
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
@@ -18,7 +18,7 @@ interface Scene {
 const timeoutMs = 600_000;
 const copyIn = (warning: string): string => /kept as database (\S+)\. /.exec(warning)?.[1] ?? "none";
 
-function scene(name: string, body: (scene: Scene) => Promise<void>): void {
+function scene(name: string, body: (scene: Scene) => Promise<void>, isRetainDefault = false): void {
   Deno.test(`restore --replace ${name}`, async () => {
     using cleanup = new DisposableStack();
     const directory = cleanup.adopt(
@@ -29,12 +29,12 @@ function scene(name: string, body: (scene: Scene) => Promise<void>): void {
     const nowMs = Date.now();
     cleanup.adopt(Date.now, (now) => Date.now = now);
     Date.now = () => nowMs;
-    const cluster = await NodeCluster.start(1, { retainMs: 3_600_000 });
+    const cluster = await NodeCluster.start(1, { retainMs: 3_600_000, isRetainDefault });
     const client = new ClientCluster(cluster).client;
     const restore: Scene["restore"] = async (database, value) => {
       const path = `${directory}/${database}.db`;
       using file = new DatabaseSync(path);
-      file.exec(`PRAGMA synchronous = OFF; CREATE TABLE t AS SELECT '${value}' AS a`);
+      file.exec(`PRAGMA synchronous = OFF; DROP TABLE IF EXISTS t; CREATE TABLE t AS SELECT '${value}' AS a`);
       const context = { ...capturedContext(), client };
       await runRestore({ database, path, replace: true, timeoutMs }, context);
       return context.output.err;
@@ -56,6 +56,26 @@ scene("keeps concurrent copies apart if their names are truncated", async ({ cli
   deepStrictEqual(await Promise.all(ends.map(nameOf).map(valueOf)), ends);
   deepStrictEqual(await Promise.all(warnings.map(copyIn).map(valueOf)), ends.map((end) => `old ${end}`));
 });
+
+scene(
+  "keeps only the newest copy by default, but every copy of a user's",
+  async ({ client, restore, valueOf }) => {
+    const [name, sibling] = ["a", "b"].map((end) => "x".repeat(50) + end) as [string, string];
+    const db = client.database(name);
+    for (const value of ["first", "second"]) await restore(sibling, value);
+    await restore(name, "0");
+    await db.execute("UPDATE t SET a = 'rolled back'");
+    await db.rollback({ to: (await db.branch("branch")).database.name });
+    await db.restore(() => db.backup(), { keepAs: "named" });
+    await client.database(copyIn(await restore(name, "1"))).execute("UPDATE t SET a = 'changed'");
+    await client.database(copyIn(await restore(name, "2"))).resume();
+    for (const value of ["3", "4", "5"]) await restore(name, value);
+    const names = (await client.databases()).map((each) => each.name).filter((each) => each !== "_walraft");
+    const kept = ["1", "4", "5", "changed", "first", "rolled back", "rolled back", "second"];
+    deepStrictEqual((await Promise.all(names.map(valueOf))).sort(), kept);
+  },
+  true,
+);
 
 scene("applies the database's own quota", async ({ client, restore, valueOf }) => {
   await client.database("main").execute("CREATE TABLE t AS SELECT 'old' AS a");
@@ -88,7 +108,7 @@ scene("with --as-of keeps a copy, unless --keep-copy=false", async ({ client, va
     strictEqual(await valueOf(database), "early");
     return context.output.err;
   };
-  strictEqual(await run("other", "main", true), "");
+  strictEqual(copyIn(await run("other", "main", true)), "none");
   strictEqual(await run("other", "main", false), "");
   await client.database("other").execute("UPDATE t SET a = 'other'");
   strictEqual(await valueOf(copyIn(await run("other", "main", true))), "other");

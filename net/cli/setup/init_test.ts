@@ -191,16 +191,3 @@ Deno.test("init changes only the named node's options, and makes a store's path 
   equal(files.json("prod/node-1/walraft.json").archive, undefined);
   doesNotMatch(await files.init("--host c"), /warning/);
 });
-
-Deno.test("init says how much history the Raft log holds", async () => {
-  using files = new SetupDirectory();
-  doesNotMatch(await files.init("--host 10.0.0.1"), /Raft log/);
-  match(
-    await files.init("--host 10.0.0.1 --retain 24h"),
-    /about 27,000 small writes, so it keeps 1d of history only below 0.31 writes per second.\nRaise --log-bytes/,
-  );
-  match(
-    await files.init("--host 10.0.0.1 --log-bytes 100GiB --archive /srv/archive"),
-    /below 31 writes .*\nThe archive provides/,
-  );
-});

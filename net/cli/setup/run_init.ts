@@ -7,7 +7,6 @@ import { issueCertificate, openCertificateAuthority } from "../certs/make_certif
 import { place, PRIVATE, readIfExists } from "../certs/placed_files.ts";
 import { type CommandContext, EXIT } from "../command.ts";
 import type { Output } from "../terminal/output.ts";
-import { historyNote } from "./history_note.ts";
 import type { InitOptions } from "./init.ts";
 import {
   CLIENT_FILE,
@@ -57,9 +56,6 @@ export async function runInit(
     output.stdout(`Created a new CA in ${directory}. Keep this directory private, and back it up.\n`);
   }
   plan.planned.forEach((node, at) => output.stdout(`${node.directory} (${node.host}): ${outcomes[at]}\n`));
-  if (outcomes.some((outcome) => outcome !== "unchanged")) {
-    output.stdout(historyNote(plan.planned[0]!.config));
-  }
   output.stdout(nextSteps(plan, outcomes, directory, installedCommand));
   return EXIT.ok;
 }

@@ -110,6 +110,10 @@ export interface ClusterInfo {
    * compacted.
    */
   readonly retainMs?: number | undefined;
+  /** True if the responding node was started without `--retain`. */
+  readonly retainIsDefault?: true | undefined;
+  /** The limit that determines how far the responding node's history reaches. */
+  readonly historyLimit?: "retain" | "log_bytes" | "disk" | undefined;
   /** Quarantined statements in the databases that the client may read. */
   readonly refusedStatements?: readonly RefusedStatement[];
   /** The mounted databases that the client may read, and their owners. Absent if there are none. */
@@ -273,6 +277,9 @@ export function toClusterInfo(value: unknown): ClusterInfo {
     diskFull: json.disk_full === true,
     ageMs: asOptionalNumber(json.age_ms),
     ...(typeof json.retain_ms === "number" ? { retainMs: json.retain_ms } : {}),
+    ...json.retain_is_default === true && { retainIsDefault: true },
+    ...typeof json.history_limit === "string" &&
+      { historyLimit: json.history_limit as ClusterInfo["historyLimit"] },
     ...(json.refused_statements === undefined
       ? {}
       : { refusedStatements: asArray(json.refused_statements).map(toRejectedStatement) }),

@@ -84,7 +84,7 @@ function PointInTimeForm({ client, database, asOf, onChange }: PointInTimeFieldP
       if (end.current.signal.aborted) return;
       setProblem(
         isWalraftError(error, "view_expired")
-          ? "No history is available for that time. Start the nodes with a longer --retain to keep more."
+          ? "No history is available for that time. walraft status shows what limits it."
           : isWalraftError(error, "database_not_found")
           ? `Database ${database} did not exist at that time.`
           : messageOf(error),

@@ -32,7 +32,7 @@ openssl rand -hex 32 > token
 echo AWS_REGION=us-east-1 > archive.env
 for i in 0 1 2; do "$W" certs certs walraft-$i --host walraft-$i.walraft.default.svc --host walraft-client; done
 "$W" service --kubernetes --image registry.example/walraft:test --memory 1GiB --token-file token --raft-tls certs \
-  --archive s3://backups/prod --retain 24h > walraft.yaml
+  --archive s3://backups/prod > walraft.yaml
 sed -n 's/^#   \(kubectl .*\)/\1/p' walraft.yaml | sh -e
 eventually kubectl get pod walraft-0 walraft-1 walraft-2
 kubectl get pods,pvc,pdb

@@ -176,6 +176,8 @@ function toClusterBody(status: ClusterStatus, certificateLeftMs: Milliseconds): 
     disk_full: status.diskFull,
     age_ms: status.ageMs ?? null,
     retain_ms: status.retainMs,
+    retain_is_default: status.isRetainDefault,
+    history_limit: status.historyLimit,
     refused_statements: status.refusedStatements?.map((rejected) => ({
       database: rejected.database,
       sql: rejected.sql,

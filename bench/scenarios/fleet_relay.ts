@@ -47,7 +47,7 @@ export async function relayRows({ smoke }: ScenarioOptions): Promise<ScenarioRow
     "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, body TEXT)",
   );
   await admin.run("INSERT INTO t (body) VALUES ('a')", "CREATE USER app IDENTIFIED BY 'pw'");
-  await admin.run("GRANT SELECT, INSERT ON shop.* TO app");
+  await admin.run("GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO app");
   await fleet.ok("a", "move", "shop", "--to", "b");
   const routes = { a: [] as PacketClient[], b: [] as PacketClient[] };
   for (const [cluster, clients] of Object.entries(routes)) {

@@ -132,7 +132,7 @@ function connectMysql({ a }: Fleet, database: string, user = "admin", password =
 
 async function useRelay(fleet: Fleet): Promise<void> {
   const admin = await connectMysql(fleet, "main");
-  await admin.query("CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT ON main.* TO app");
+  await admin.query("CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT, UPDATE, DELETE ON main.* TO app");
   const app = await connectMysql(fleet, "main", "app", "a password");
   const socket = createSocketClient({
     url: `ws${fleet.a.nodes[0]!.url.slice(4)}/v1/databases/main/`,
@@ -159,7 +159,7 @@ async function useRelay(fleet: Fleet): Promise<void> {
   equal(((await app.query(LARGE))[0] as unknown[]).length, 70);
   await app.end();
 
-  await admin.query("REVOKE INSERT ON main.* FROM app");
+  await admin.query("REVOKE INSERT, UPDATE, DELETE ON main.* FROM app");
   const revoked = await connectMysql(fleet, "main", "app", "a password");
   await rejects(revoked.query("INSERT INTO t VALUES ('revoked')"), { errno: 1044 });
   await revoked.end();

@@ -4,6 +4,7 @@ import { PacketClient } from "./packet_client.ts";
 import { withServer } from "./with_server.ts";
 
 const TOKEN = "first";
+const SCHEMA = "CREATE, ALTER, DROP, INDEX, REFERENCES, TRIGGER, CREATE VIEW";
 
 async function logIn(port: number, user: string, password: string): Promise<PacketClient | undefined> {
   const client = await PacketClient.connect(port);
@@ -41,7 +42,7 @@ Deno.test("a user created by an installer can access only its own database", asy
       ["GRANT ALL PRIVILEGES ON `wp`.* TO `wp`@`localhost`"],
     ]);
 
-    await admin.run("REVOKE INSERT, DELETE ON wp.* FROM wp@localhost");
+    await admin.run(`REVOKE INSERT, UPDATE, DELETE, ${SCHEMA} ON wp.* FROM wp@localhost`);
     // A connection keeps the permissions that it had at login.
     const reader = (await logIn(port, "wp", "geheim ü"))!;
     deepStrictEqual(await reader.rows("SELECT id FROM wp.posts"), [["1"]]);
@@ -81,7 +82,7 @@ Deno.test("account statements fail with MySQL's errors and never grant more than
       "CREATE USER IF NOT EXISTS a IDENTIFIED BY 'y'",
       "ALTER USER IF EXISTS nobody IDENTIFIED BY 'y'",
       "DROP USER IF EXISTS nobody",
-      "GRANT SELECT, INSERT ON `a\\_%`.* TO a",
+      "GRANT SELECT, INSERT, UPDATE, DELETE ON `a\\_%`.* TO a",
       "GRANT USAGE ON *.* TO a",
       "RENAME USER a TO b@'%'",
       "CREATE USER elsewhere@'10.1.%' IDENTIFIED BY 'x'",
@@ -123,7 +124,7 @@ Deno.test("REVOKE on all databases removes the admin role only if it takes a per
   await withServer(TOKEN, async (port) => {
     const admin = (await logIn(port, "admin", TOKEN))!;
     await admin.run("CREATE USER r IDENTIFIED BY 'r'");
-    const cases = { "FILE, PROCESS": true, "USAGE": true, "GRANT OPTION": false, "FILE, DROP": false };
+    const cases = { "FILE": true, "USAGE": true, "GRANT OPTION": false, [SCHEMA]: false };
     for (const [privileges, staysAdmin] of Object.entries(cases)) {
       await admin.run("GRANT ALL ON *.* TO r WITH GRANT OPTION", `REVOKE ${privileges} ON *.* FROM r`);
       strictEqual(
@@ -172,9 +173,45 @@ Deno.test("account hosts, TRIGGER and PASSWORD EXPIRE follow MySQL's rules or fa
       String(await admin.rows("SHOW GRANTS FOR a")),
       /SELECT, SHOW VIEW ON `d`/,
     );
-    match(await warningsOf("GRANT INSERT ON e.* TO a"), /also received SELECT, UPDATE, DELETE/);
     strictEqual(await warningsOf("GRANT ALL ON *.* TO a"), "");
-    match(await warningsOf("REVOKE DROP ON f.* FROM a"), /still has DROP/);
+    admin.close();
+  });
+});
+
+Deno.test("a GRANT or REVOKE that cannot be exact fails and changes no account", async () => {
+  await withServer(TOKEN, async (port) => {
+    const admin = (await logIn(port, "admin", TOKEN))!;
+    await admin.run(
+      "CREATE USER none, reader, owner, wide, root",
+      "GRANT SELECT ON d.* TO reader",
+      "GRANT ALL ON d.* TO owner",
+      "GRANT ALL ON `%`.* TO wide WITH GRANT OPTION",
+      "GRANT ALL ON *.* TO root WITH GRANT OPTION",
+    );
+    const state = async (): Promise<unknown> => [
+      await admin.rows("SELECT * FROM mysql.user"),
+      await admin.rows("SELECT * FROM mysql.db"),
+    ];
+    const before = await state();
+    for (
+      const sql of [
+        "GRANT INSERT ON d.* TO reader",
+        "GRANT CREATE ON d.* TO none",
+        "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP ON d.* TO none",
+        "GRANT INSERT, UPDATE, DELETE ON d.* TO reader, none",
+        "GRANT INSERT ON d.* TO wide",
+        "GRANT INSERT ON d.* TO created IDENTIFIED BY 'p'",
+        "GRANT SELECT ON `*`.* TO none",
+        "REVOKE DELETE ON d.* FROM owner",
+        "REVOKE EXECUTE ON d.* FROM owner",
+        "REVOKE ALL ON d.* FROM owner, wide",
+        "REVOKE ALL ON d.* FROM root",
+        "REVOKE PROCESS ON *.* FROM root",
+      ]
+    ) strictEqual(await errorOf(admin, sql), 1235, sql);
+    deepStrictEqual(await state(), before);
+    strictEqual(await admin.value("SHOW GRANTS FOR wide"), "GRANT ALL PRIVILEGES ON *.* TO `wide`@`%`");
+    await admin.run("GRANT INSERT, UPDATE, DELETE ON d.* TO reader", `GRANT ${SCHEMA} ON d.* TO reader`);
     admin.close();
   });
 });

@@ -167,7 +167,7 @@ Deno.test("drivers write through ten moves and kills, and every outcome is as re
   const login = { host: "127.0.0.1", user: "admin", password: TOKEN, multipleStatements: true };
   const admin = await mysql.createConnection({ ...login, port: a.nodes[0]!.protocolPort });
   await admin.query(`CREATE DATABASE shop; USE shop; CREATE TABLE t (id TEXT);
-    CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT ON shop.* TO app`);
+    CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT, UPDATE, DELETE ON shop.* TO app`);
   await admin.end();
 
   const writers = [

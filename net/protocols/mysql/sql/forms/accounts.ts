@@ -156,7 +156,9 @@ function privilegesOf(given: Tokens, place: Tokens, hasOption: boolean, writer: 
     return [name, name.startsWith("ALL") && !isGrant ? READ : PRIVILEGES.get(name)];
   }));
   const isAdmin = isGrant ? isAll && hasOption : rights.values().some(Boolean) || rights.has("GRANT OPTION");
-  return { database, names: rights, isAdmin: isAdmin && database === "*" };
+  // The pattern `%` also matches all databases, but is not the global level.
+  const isGlobal = place.filter(({ word }) => word === "*").length === 2;
+  return { database, names: rights, isAdmin: isAdmin && isGlobal };
 }
 
 /** Returns the database named by `*.*`, `wp.*` or a pattern such as `wp\_%.*`. */
@@ -166,6 +168,9 @@ function databaseOf(place: Tokens, current: string): string {
   if (database?.word === "*") return tokens.length === 1 ? current : "*";
   if (database === undefined || table?.word !== "*" || tokens.length !== 3) {
     throw unsupported("A table-level privilege (grant it on the database: ON name.*)");
+  }
+  if (textOf(database).includes("*")) {
+    throw unsupported("A database name with * (use *.* or a pattern with %)");
   }
   return textOf(database).replaceAll(/(?<!\\)%/g, "*").replaceAll(/\\([_%])/g, "$1");
 }

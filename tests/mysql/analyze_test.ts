@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { PacketClient } from "./packet_client.ts";
 import { withClient, withServer } from "./with_server.ts";
 
@@ -37,12 +37,11 @@ Deno.test("ANALYZE TABLE corrects a plan, and reports missing tables", async () 
   });
 });
 
-Deno.test("ANALYZE TABLE neither commits a transaction nor leaves it with the write lock", async () => {
+Deno.test("ANALYZE TABLE commits no write, and keeps no write lock", async () => {
   await withClient(async (client, port) => {
     const other = await logIn(port, "other");
     await client.run(...TABLE, "BEGIN", "DELETE FROM t WHERE id = 1");
-    deepStrictEqual(await client.rows("ANALYZE TABLE t"), [OK]);
-    strictEqual(await isAnalyzed(client), true);
+    await rejects(client.run("ANALYZE TABLE t"), /COMMIT first/);
     await other.run("SET innodb_lock_wait_timeout = 1");
     const [error, status] = await other.rows("ANALYZE TABLE t");
     match(String(error), /Error,Lock wait timeout/);

@@ -18,7 +18,7 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
     "main,u2,u2,id,id",
     "main,u2,u2,name,name",
   ],
-  "SELECT a.id, `ü b`.id AS x, COUNT(*), 1 FROM o AS a, u2 `ü b`": [
+  "SELECT a.id, `ü b`.id AS x, COUNT(*), 1 FROM o AS a, u2 `ü b` GROUP BY 1, 2": [
     "main,a,o,id,id",
     "main,ü b,u2,x,id",
     ",,,COUNT(*),",
@@ -32,7 +32,7 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
     "main,q,u2,name,name",
   ],
   "SELECT q.name, p.name FROM u2 p JOIN u2 AS q": ["main,q,u2,name,name", "main,p,u2,name,name"],
-  "SELECT s.n, s.id FROM (SELECT COUNT(*) AS n, id FROM o) s": ["main,s,,n,", "main,s,o,id,id"],
+  "SELECT s.n, s.id FROM (SELECT COUNT(*) AS n, id FROM o GROUP BY id) s": ["main,s,,n,", "main,s,o,id,id"],
   "SELECT id FROM o WHERE id > 0 ORDER BY id LIMIT 1": ["main,o,o,id,id"],
   "SELECT x.id FROM shop.t x": ["shop,x,t,id,id"],
   "SELECT t.* FROM shop.t": ["shop,t,t,id,id"],

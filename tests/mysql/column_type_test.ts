@@ -69,7 +69,7 @@ Deno.test("types are inferred for expressions and for values that do not fit the
         "dateTime dateTime date date time",
       "SELECT MAX(at), MIN(day) AS first, COUNT(*) FROM t": "dateTime date longLong",
       "SELECT CAST(at AS DATE), CAST(price AS DECIMAL(7,3)), JSON_OBJECT('a', 1) FROM t": "date decimal json",
-      "SELECT DATE_ADD(at, INTERVAL 1 DAY) x, MAX(name), DATE_FORMAT(at, '%Y-%m-%d') FROM t":
+      "SELECT DATE_ADD(at, INTERVAL 1 DAY) x, MAX(name), DATE_FORMAT(at, '%Y-%m-%d') FROM t GROUP BY at":
         "dateTime text text",
       "SELECT (at + INTERVAL n DAY) AS x, day - INTERVAL QUARTER(day) QUARTER FROM t": "dateTime date",
       "SELECT FROM_UNIXTIME(1), FROM_UNIXTIME(1, '%Y-%m-%d')": "dateTime text",

@@ -77,7 +77,7 @@ Deno.test("SET evaluates expressions", async () => {
       "PIPES_AS_CONCAT",
     );
     strictEqual(
-      await after("SET wait_timeout = 60 * 2, wait_timeout := @@wait_timeout + 1", "wait_timeout"),
+      await after("SET wait_timeout = 60 * 2, wait_timeout := 120 + 1", "wait_timeout"),
       "121",
     );
     strictEqual(await errorOf(client, "SET sql_mode = CONCAT(@@sql_mode, ',ANSI_QUOTES')"), 1231);

@@ -140,7 +140,7 @@ export class PacketClient {
   }
 
   /** Prepares, executes and closes a statement. */
-  async execute(sql: string, values: readonly Parameter[]): Promise<Result> {
+  async execute(sql: string, values: readonly (Parameter | Temporal.PlainDate)[]): Promise<Result> {
     const prepared = await this.#prepare(sql);
     if ("error" in prepared) return prepared;
     const result = await this.#execute(prepared.id, values);
@@ -171,7 +171,7 @@ export class PacketClient {
     return { id, columnCount };
   }
 
-  async #execute(id: number, values: readonly Parameter[]): Promise<Result> {
+  async #execute(id: number, values: readonly (Parameter | Temporal.PlainDate)[]): Promise<Result> {
     const writer = new PacketWriter();
     const start = writer.begin();
     writer.byte(Command.execute);
@@ -187,12 +187,18 @@ export class PacketClient {
       writer.byte(1);
       for (const value of values) {
         if (typeof value === "bigint") writer.u16(ColumnType.longLong);
+        else if (value instanceof Temporal.PlainDate) writer.u16(ColumnType.date);
         else writer.u16(typeof value === "number" ? ColumnType.double : ColumnType.text);
       }
       for (const value of values) {
         if (typeof value === "bigint") writer.i64(value);
         else if (typeof value === "number") writer.f64(value);
-        else if (value !== null) writer.text(value);
+        else if (value instanceof Temporal.PlainDate) {
+          // MariaDB's JDBC driver includes a time of day.
+          writer.append(
+            Uint8Array.of(7, value.year & 0xff, value.year >> 8, value.month, value.day, 0, 0, 0),
+          );
+        } else if (value !== null) writer.text(value);
       }
     }
     writer.end(start, 0);

@@ -101,3 +101,15 @@ Deno.test("a BOOLEAN column has no binary flag, with which Connector/J would ret
     }
   });
 });
+
+Deno.test("a date parameter is stored without a time, and matches both forms in a text column", async () => {
+  await withClient(async (client) => {
+    const day = new Temporal.PlainDate(2024, 2, 29);
+    await client.run("CREATE TABLE t (day VARCHAR(30))", "INSERT INTO t VALUES ('2024-02-29 00:00:00')");
+    await client.execute("INSERT INTO t VALUES (?)", [day]);
+    deepStrictEqual(rowsOf(await client.execute("SELECT day FROM t WHERE day = ?", [day])), [
+      ["2024-02-29 00:00:00"],
+      ["2024-02-29"],
+    ]);
+  });
+});

@@ -8,6 +8,7 @@ const RUNS = [
   ["side_effects.sql", "sqlite-wasm", Capability.foundRows],
   ["side_effects.sql", "wa-sqlite", 0],
   ["stored_values.sql", "sqlite-wasm", 0],
+  ["half_emulations.sql", "sqlite-wasm", 0],
   ["schema_expressions.sql", "sqlite-wasm", 0],
   ["accents.sql", "sqlite-wasm", 0],
 ] as const;

@@ -2,8 +2,11 @@
 import { isSince05 } from "../history/cluster_lineage.ts";
 import type { Compatibility, StoredChange, StoredRelease } from "./compatibility_table.ts";
 
-export const DEFAULT_SQL_MODE = "STRICT_TRANS_TABLES";
+/** MySQL 8's default. */
+export const DEFAULT_SQL_MODE =
+  "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION";
 const PIPES = "PIPES_AS_CONCAT";
+const STRICT = "STRICT_TRANS_TABLES";
 
 /** A database's settings, with the cluster's defaults and the defaults of its release applied. */
 export interface MysqlMeaning {
@@ -43,7 +46,7 @@ export function meaningOf(
     release,
     mysqlDialect: own?.mysqlDialect ?? defaults?.mysqlDialect ?? (release === "0.2" ? "sqlite" : "mysql"),
     mysqlSqlMode: own?.mysqlSqlMode ?? defaults?.mysqlSqlMode ??
-      (isAsIn03 ? `${PIPES},${DEFAULT_SQL_MODE}` : DEFAULT_SQL_MODE),
+      (isAsIn03 ? `${PIPES},${STRICT}` : release === "0.2" ? STRICT : DEFAULT_SQL_MODE),
     mysqlUnmarkedTables: own?.mysqlUnmarkedTables ?? defaults?.mysqlUnmarkedTables ??
       (isAsIn03 ? "checked" : "unchecked"),
   };

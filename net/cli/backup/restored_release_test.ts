@@ -1,4 +1,5 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { DEFAULT_SQL_MODE } from "../../../core/base/tables/mysql_meaning.ts";
 import { WalraftError } from "../../client/mod.ts";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
@@ -102,7 +103,7 @@ Deno.test("a backup of a converted database keeps || as concatenation", () =>
     const context = { ...capturedContext(), client };
     const directory = await Deno.makeTempDir();
     try {
-      await client.setCompatibility("main", { mysqlSqlMode: "PIPES_AS_CONCAT,STRICT_TRANS_TABLES" });
+      await client.setCompatibility("main", { mysqlSqlMode: `PIPES_AS_CONCAT,${DEFAULT_SQL_MODE}` });
       await client.setCompatibility("chosen", { mysqlSqlMode: "" });
       await saveRelease("main", `${directory}/a.db`, {}, context);
       for (const name of ["chosen", "copy"]) {

@@ -1,4 +1,5 @@
 import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { DEFAULT_SQL_MODE } from "../../../core/base/tables/mysql_meaning.ts";
 import { capturedContext, CapturedOutput } from "../../../tests/support/captured_context.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { before } from "../../../tests/support/fleet_clusters.ts";
@@ -75,7 +76,7 @@ Deno.test("a moved database keeps its meaning, whatever the defaults of the two 
   deepStrictEqual(
     settings.slice(1, 3).map(({ database, release, mysqlSqlMode }) => [database, release, mysqlSqlMode]),
     [
-      ["t1", "0.5-local", "STRICT_TRANS_TABLES"],
+      ["t1", "0.5-local", DEFAULT_SQL_MODE],
       ["t2", "0.3", "PIPES_AS_CONCAT,STRICT_TRANS_TABLES"],
     ],
   );

@@ -104,7 +104,7 @@ export class Commands {
         return true;
       }
       case Command.useDatabase:
-        await this.#session.transactions.use(new TextDecoder().decode(reader.rest()));
+        await this.#session.use(new TextDecoder().decode(reader.rest()));
         break;
       // `mariadb-dump --flush-logs` sends this older form of FLUSH.
       case Command.refresh:

@@ -130,6 +130,10 @@ export class NamedLocks {
     return own.reduce((sum, { count }) => sum + count, 0);
   }
 
+  holdsAny(connectionId: number): boolean {
+    return this.#claims.has(connectionId);
+  }
+
   /** Returns the ID of the connection that holds the lock. */
   async ownerOf(name: string): Promise<number | null> {
     await this.#stored();

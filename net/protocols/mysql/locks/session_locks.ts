@@ -55,6 +55,10 @@ export class SessionLocks {
     [this.#locks, this.#connectionId] = [deps.locks, deps.connectionId];
   }
 
+  get holdsAny(): boolean {
+    return this.#locks.holdsAny(this.#connectionId);
+  }
+
   /** Results last until the next statement, so that a second translation does not repeat a call. */
   beginStatement(): void {
     if (this.#results.size > 0) this.#results.clear();

@@ -37,6 +37,10 @@ export function readParameters(
   return { values, types: own };
 }
 
+export function isDateType(type: ParameterType): boolean {
+  return (type & 0xff) === 10;
+}
+
 function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
   const isSigned = (type & UNSIGNED) === 0;
   const code = type & 0xff;
@@ -70,7 +74,7 @@ function readValue(reader: PayloadReader, type: ParameterType): SqlParameter {
     case 7:
     case 10:
     case 12:
-      return readDateTime(reader, code === 10);
+      return readDateTime(reader, isDateType(type));
     case 11:
       return readTime(reader);
     default:
@@ -95,7 +99,12 @@ function readDateTime(reader: PayloadReader, isDate: boolean): string {
   const date = length >= 4
     ? `${String(reader.u16()).padStart(4, "0")}-${two(reader.u8())}-${two(reader.u8())}`
     : "0000-00-00";
-  if (length < 7) return isDate ? date : `${date} 00:00:00`;
+  if (isDate) {
+    // MariaDB's JDBC driver sends a date with a time of day, which MySQL ignores.
+    reader.skip(Math.max(length - 4, 0));
+    return date;
+  }
+  if (length < 7) return `${date} 00:00:00`;
   const time = `${two(reader.u8())}:${two(reader.u8())}:${two(reader.u8())}`;
   return `${date} ${time}${length >= 11 ? fraction(reader.u32()) : ""}`;
 }

@@ -1,7 +1,6 @@
-/** Runs ANALYZE TABLE. Unlike in MySQL, it does not commit the client's transaction. */
+/** Runs ANALYZE TABLE. The client's transaction has ended by then, but it may hold table locks. */
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
-import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { may } from "../../../common/principal.ts";
 import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
@@ -46,21 +45,8 @@ async function analyze(table: string, deps: Deps): Promise<string | undefined> {
   const sql = `ANALYZE main.${quotedName(table)}`;
   const session = transactions.sessionFor(database);
   const { holdsLock } = session;
-  // A transaction without the write lock must not take it here, because it would keep it until COMMIT.
-  const isSeparate = session.transaction.isBegun && !holdsLock;
-  const run = async (): Promise<unknown> =>
-    isSeparate
-      ? await session.script.write({
-        ...AS_ROWS,
-        database,
-        kind: "execute",
-        statements: [{ sql, parameters: [] }],
-        activityId: transactions.activityId,
-        timeoutMs: session.timeout.ms,
-      })
-      : await session.run(only(sql), [], signal);
   try {
-    await withinWait(run, transactions.waitIn(database));
+    await withinWait(async () => await session.run(only(sql), [], signal), transactions.waitIn(database));
     return undefined;
   } catch (error) {
     const isCanceled = error instanceof NodeError && error.code === "cancelled";

@@ -9,7 +9,7 @@ import { declaredType, typeOf } from "../packets/column_types.ts";
 import type { DescribedColumn } from "./known_responses.ts";
 import { MysqlFailure } from "../failure.ts";
 import type { PacketWriter } from "../packets/packet_writer.ts";
-import { type ParameterType, readParameters } from "../packets/parameters.ts";
+import { isDateType, type ParameterType, readParameters } from "../packets/parameters.ts";
 import type { PayloadReader } from "../packets/payload_reader.ts";
 
 interface Prepared {
@@ -77,6 +77,7 @@ export class PreparedStatements {
       throw chunkError;
     }
     const { values, types } = readParameters(reader, parameterCount, prepared.types, prepared.sent);
+    if (types !== prepared.types) prepared.statement.bindDates(types.map(isDateType));
     prepared.types = types;
     this.#keepTranslation(prepared.statement);
     this.#drop(prepared);

@@ -1,6 +1,7 @@
 import { match, strictEqual } from "node:assert/strict";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
+import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
 
 Deno.test("a schema change commits the open transaction first", async () => {
@@ -77,12 +78,12 @@ Deno.test("ANALYZE TABLE keeps no lock, and reports a failure as a row unless it
   await a.expect("ANALYZE TABLE t", 1317);
 });
 
-Deno.test("ANALYZE TABLE uses the lock of its transaction, and fails if that transaction is lost", async () => {
+Deno.test("ANALYZE TABLE uses the client's table lock, and fails if that lock is lost", async () => {
   await using sessions = await MysqlSessions.start();
   const a = sessions.connect();
   const b = sessions.connect();
   const { cluster } = sessions;
-  await a.run("BEGIN", "DELETE FROM t");
+  await a.run("LOCK TABLES t WRITE", "DELETE FROM t");
   await a.expect("ANALYZE TABLE t", "main.t,analyze,status,OK");
   // A waiting writer ends the idle transaction.
   await b.run("SET innodb_lock_wait_timeout = 60", "SET walraft_statement_timeout = 60000");
@@ -101,4 +102,16 @@ Deno.test("a rejected schema change commits nothing", async () => {
   await a.expect("ROLLBACK; SELECT n FROM t", "10");
   await a.run("CREATE DATABASE plain", "CREATE TABLE plain.u (a INT, UNIQUE KEY k (a))");
   await a.expect("INSERT INTO plain.u VALUES (1), (1)", 1062);
+});
+
+Deno.test("a view that was stored with * keeps its columns when its table is altered", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  // The columns of a missing table are unknown, so this view is stored with *.
+  await a.run("CREATE VIEW v AS SELECT * FROM later");
+  const statements = [{ sql: "CREATE TABLE later AS SELECT 1 AS n", parameters: [] }];
+  const request = { database: "main", kind: "batch", statements, timeoutMs: 1_000, ...AS_ROWS } as const;
+  await sessions.cluster.finish(sessions.cluster.node(1).write(request));
+  await a.run("ALTER TABLE later ADD secret INT DEFAULT 2");
+  await a.expect("SELECT * FROM v", "1");
 });

@@ -153,8 +153,8 @@ Deno.test("FLUSH commits nothing that ROLLBACK would undo", async () => {
   const client = sessions.connect();
   for (const lock of [LOCK_ALL, "FLUSH TABLES t FOR EXPORT"]) {
     for (const begin of ["BEGIN", "SET autocommit = 0"]) {
-      await client.run(begin, "DELETE FROM t", lock);
-      match(String(await client.query("SHOW WARNINGS")), /took no read lock/);
+      await client.run(begin, "DELETE FROM t");
+      await client.expect(lock, 1235);
       await client.run("UNLOCK TABLES", "ROLLBACK");
       await client.run(begin, "SELECT n FROM t", lock, "UNLOCK TABLES", "DELETE FROM t", "ROLLBACK");
       await other.expect("SELECT n FROM t", "10");

@@ -34,7 +34,7 @@ Deno.test("a session reports its counts, IDs, variables and warnings", async () 
   await a.expect("PREPARE s FROM 'SELECT ?'; EXECUTE s", 1210);
   await a.expect("SET wait_timeout = 1", "ok", 1);
   await a.expect("BEGIN; FLUSH PRIVILEGES", "ok", 0);
-  await a.expect("DELETE FROM t; FLUSH PRIVILEGES", "ok", 1);
+  await a.expect("BEGIN; DELETE FROM t; FLUSH PRIVILEGES", 1235);
   await a.expect("DO 1", "ok", 0);
   await a.expect("SET @a = NULL; SELECT @a", "NULL");
   await a.expect("SELECT COUNT(*) INTO @a FROM information_schema.TABLES; SELECT @a", "1");

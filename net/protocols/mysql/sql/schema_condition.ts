@@ -4,10 +4,9 @@ import type { SqlParameter } from "../../../../core/sql/values.ts";
 /** Matches a string, name, parameter, word or symbol. */
 const TOKEN = /'(?:[^']|'')*'|"[^"]*"|`[^`]*`|\?\d+|[\w$\x80-\uffff]+|[^\s]/g;
 /** Columns of `information_schema` that hold the name of a database. */
-const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
+export const SCHEMA_COLUMN = /^(?:[A-Z_]+_SCHEMA|SCHEMA_NAME)$/;
 const COMPARES = /^(?:=|LIKE|IN)$/;
 const ENDS_WHERE = /^(?:GROUP|HAVING|ORDER|LIMIT)$/;
-const STARTS_CLAUSE = /^(?:FROM|JOIN|ON|WHERE|GROUP|HAVING|ORDER|LIMIT)$/;
 /** SQLite compiles each reference to a table separately. With more references, computing all rows once is cheaper. */
 const COPIES_MAX = 4;
 
@@ -61,40 +60,8 @@ export function comparedSchemas(text: string, parameters: readonly SqlParameter[
   return found;
 }
 
-/** Whether a branch of an OR or UNION can match databases that `schemasOf` does not return. */
-export function hasOpenBranch(text: string, parameters: readonly SqlParameter[]): boolean {
-  const tokens = foldedTokens(text, parameters);
-  const words = tokens.map(wordOf);
-  const compared = new Set(comparedSchemas(text, parameters).map(({ at }) => at));
-  // Drivers send `? IS NULL OR TABLE_SCHEMA = ?`, whose first branch matches nothing.
-  const isFalse = (at: number): boolean =>
-    words[at + 1] === "IS" && words[at + 2] === "NULL" && textOf(tokens[at]!, parameters) !== undefined;
-  const split = (items: readonly number[], separator: RegExp): number[][] => {
-    const parts: number[][] = [[]];
-    for (const at of items) {
-      if (separator.test(words[at]!)) parts.push([]);
-      else parts.at(-1)!.push(at);
-    }
-    return parts;
-  };
-  const isLimited = (items: readonly number[]): boolean =>
-    split(items, /^UNION$/).every((select) =>
-      split(select, STARTS_CLAUSE).some((clause) =>
-        split(clause, /^OR$/).every((branch) => branch.some((at) => compared.has(at) || isFalse(at)))
-      )
-    );
-  // A closing parenthesis represents its whole group.
-  const groups: number[][] = [[]];
-  for (const [at, token] of tokens.entries()) {
-    if (token === "(") groups.push([]);
-    if (token === ")" && groups.length > 1 && isLimited(groups.pop()!)) compared.add(at);
-    groups.at(-1)!.push(at);
-  }
-  return !isLimited(groups[0]!);
-}
-
 /** Splits a query into tokens, and replaces a COALESCE or IFNULL of two constants with its string result. */
-function foldedTokens(text: string, parameters: readonly SqlParameter[]): string[] {
+export function foldedTokens(text: string, parameters: readonly SqlParameter[]): string[] {
   const tokens: string[] = [];
   for (const token of text.match(TOKEN) ?? []) {
     tokens.push(token);
@@ -212,19 +179,19 @@ export function materializedIn(text: string): ReadonlySet<string> {
 }
 
 /** Returns a name or keyword in uppercase, or an empty string for a string literal. */
-function wordOf(token: string): string {
+export function wordOf(token: string): string {
   return token.startsWith("'") ? "" : token.replace(/^[`"]|[`"]$/g, "").toUpperCase();
 }
 
 /** Returns the value of a string literal or string parameter. */
-function textOf(token: string, parameters: readonly SqlParameter[]): string | undefined {
+export function textOf(token: string, parameters: readonly SqlParameter[]): string | undefined {
   const value = token.startsWith("?") ? parameters[Number(token.slice(1)) - 1] : undefined;
   if (typeof value === "string") return value;
   return token.startsWith("'") ? token.slice(1, -1).replaceAll("''", "'") : undefined;
 }
 
 /** Returns the table name that follows `information_schema`, and its alias. */
-function namesAt(words: readonly string[], at: number): string[] {
+export function namesAt(words: readonly string[], at: number): string[] {
   const alias = words[at + 3] === "AS" ? words[at + 4] : words[at + 3];
   return [words[at + 2] ?? "", alias ?? ""];
 }

@@ -57,6 +57,8 @@ export interface TextType {
   readonly isKept?: boolean;
   /** The values of an ENUM column, in declaration order. */
   readonly members?: readonly string[];
+  /** The values of a SET column, lowest bit first. */
+  readonly flags?: readonly string[];
 }
 
 /** SQLite holds `2026-01-02`, `2026-01-02 03:04:05` or `03:04:05`. A nonzero fraction has three or six digits. */
@@ -159,6 +161,11 @@ const INTEGER_BITS: Readonly<Record<string, number>> = {
 };
 const MEMBER = /'((?:[^']|'')*)'/g;
 
+/** Whether the type is an ENUM or SET, whose strings also have a numeric value. */
+export function hasLabels(type: MysqlType): boolean {
+  return type.kind === "text" && (type.members ?? type.flags) !== undefined;
+}
+
 /** Returns the values of an ENUM or SET type. */
 export function membersOf(declared: string): readonly string[] {
   return Array.from(declared.matchAll(MEMBER), ([, own]) => own!.replaceAll("''", "'"));
@@ -201,7 +208,7 @@ export function typeOfDeclared(declared: string, collation: Collation, order?: T
         members: membersOf(declared),
       };
     case "set":
-      return text;
+      return { ...text, flags: membersOf(declared) };
   }
   const bits = INTEGER_BITS[name] ?? (/int\d*$/.test(name) ? 64 : undefined);
   if (bits !== undefined) {

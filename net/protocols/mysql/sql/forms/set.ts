@@ -1,10 +1,11 @@
 /** Translates SET for system variables and user variables. */
-import { syntaxFailure } from "../../failure.ts";
+import { syntaxFailure, unsupported } from "../../failure.ts";
 import { warn } from "../../values/assignment.ts";
 import { listOf } from "../grammar/clauses.ts";
 import { forSqlite } from "../expressions/conversions.ts";
 import { made, type Token } from "../grammar/statement.ts";
-import { ownVariable } from "../literals.ts";
+import { ownVariable, plainName } from "../literals.ts";
+import { isImplemented } from "../setting_effects.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
 type Tokens = readonly Token[];
@@ -12,20 +13,25 @@ type Tokens = readonly Token[];
 /** The user variable that holds a computed value. The leading space prevents collisions with ordinary names. */
 const COMPUTED = " setting";
 
+const SCOPE = /^(?:GLOBAL|PERSIST|PERSIST_ONLY|SESSION|LOCAL)$/;
+const GLOBAL_SCOPE = /^(?:@@)?(?:GLOBAL|PERSIST|PERSIST_ONLY)(?:\.|$)/i;
+
 /** Emits one statement per assignment, in order, as `SET @old = @@sql_mode, sql_mode = ''` requires. */
 export function set(writer: SqlWriter, tokens: Tokens): void {
   // The commas in `SET TRANSACTION READ ONLY, ISOLATION LEVEL …` do not separate assignments.
   const isTransaction = tokens[1]?.word === "TRANSACTION" || tokens[2]?.word === "TRANSACTION";
+  const assigned = new Set<string>();
+  // A scope keyword also applies to the later assignments that have none.
+  let scope = "";
   for (const part of isTransaction ? [tokens.slice(1)] : listOf(tokens.slice(1))) {
     const [first, sign] = part;
     if (first === undefined) throw syntaxFailure("SET needs a setting");
-    if (/^(?:@@)?(?:GLOBAL|PERSIST)\b/i.test(first.text)) {
-      warn(
-        writer.warnings,
-        1235,
-        "SET GLOBAL affects only this connection; set the variable in each connection",
-      );
-    }
+    const hasScope = SCOPE.test(first.word) && sign !== undefined;
+    if (hasScope) scope = first.word;
+    const target = variableName(hasScope ? sign : first);
+    if (GLOBAL_SCOPE.test(first.kind === "variable" ? first.text : scope)) checkGlobal(writer, target);
+    requireUnassigned(part.slice(1), assigned);
+    assigned.add(target);
     if (first.kind !== "variable") {
       const at = part.findIndex(({ word }) => word === "=" || word === ":=");
       const name = writer.verbatim(settable(writer, at < 0 ? part : part.slice(0, at))).trim();
@@ -41,6 +47,31 @@ export function set(writer: SqlWriter, tokens: Tokens): void {
       const name = first.text.replace(/^@@(?:\w+\.)?/, "");
       writer.add(`SET ${name} = ${valueText(writer, value)}`);
     } else evaluate(writer, own, value);
+  }
+}
+
+/** Returns a system variable's name without its scope, or a user variable's name with its `@`. */
+function variableName({ kind, text }: Token): string {
+  const own = kind === "variable" ? ownVariable(text) : undefined;
+  return own === undefined ? plainName(text.replace(/^@@(?:\w+\.)?/, "")).toLowerCase() : `@${own}`;
+}
+
+/** Variables belong to a connection, so only one without an effect can be set globally. */
+function checkGlobal(writer: SqlWriter, name: string): void {
+  if (isImplemented(name)) {
+    const fix = name === "sql_mode" ? "run walraft compat --mysql-sql-mode" : "set it in each connection";
+    throw unsupported(`SET GLOBAL ${name} (${fix})`);
+  }
+  warn(writer.warnings, 1235, "SET GLOBAL affects only this connection; set the variable in each connection");
+}
+
+/** MySQL evaluates all values before it assigns any, so it would read the variable's former value. */
+function requireUnassigned(tokens: Tokens, assigned: ReadonlySet<string>): void {
+  for (const token of tokens) {
+    if (token.kind === "variable" && !GLOBAL_SCOPE.test(token.text) && assigned.has(variableName(token))) {
+      throw unsupported(`Reading ${token.text} in the SET that assigns it (use separate statements)`);
+    }
+    requireUnassigned(token.inner, assigned);
   }
 }
 

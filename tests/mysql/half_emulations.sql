@@ -1,0 +1,96 @@
+-- Each line is a statement. The text after "-- " is MySQL 8's result, or error 1235 where walraft rejects the statement.
+CREATE TABLE g (u INT, n INT, d DATE)
+INSERT INTO g VALUES (1, 1, NULL), (1, 2, NULL)
+
+-- The default sql_mode
+SELECT u, n FROM g GROUP BY u -- 1055
+INSERT INTO g (n) VALUES (1 / 0) -- 1365
+INSERT INTO g (d) VALUES ('2026-00-10') -- 1292
+INSERT INTO g (d) VALUES ('0000-00-00') -- 1292
+
+-- Variables
+SET GLOBAL time_zone = '+09:00' -- 1235
+SET @@persist.sql_mode = '' -- 1235
+SET GLOBAL max_connections = 5, autocommit = 0 -- 1235
+SET GLOBAL TRANSACTION ISOLATION LEVEL READ COMMITTED -- 1235
+SET GLOBAL max_connections = 5, SESSION time_zone = '+09:00'
+SELECT @@time_zone, @@GLOBAL.time_zone -- +09:00,+00:00
+SET @a = 1, @b = 2, @zone = @@time_zone, time_zone = '+00:00'
+SET @a = @b, @b = (SELECT @A) -- 1235
+SET time_zone = @zone, @a = @@time_zone -- 1235
+SET @a = @a + 1, @c = @b
+SELECT @a, @b, @c, @@time_zone -- 2,2,2,+00:00
+
+-- Implicit commits
+BEGIN
+DELETE FROM g
+ANALYZE TABLE g -- 1235
+FLUSH PRIVILEGES -- 1235
+CREATE USER u -- 1235
+ROLLBACK
+BEGIN
+SELECT COUNT(*) FROM g -- 2
+FLUSH PRIVILEGES
+DELETE FROM g WHERE n = 2
+ROLLBACK
+SELECT COUNT(*) FROM g -- 1
+LOCK TABLES g WRITE
+UPDATE g SET n = 1
+FLUSH PRIVILEGES
+UNLOCK TABLES
+
+-- A view keeps the columns of *
+CREATE VIEW star AS SELECT * FROM g
+CREATE VIEW nested AS SELECT x.* FROM (SELECT * FROM g) x
+CREATE VIEW side AS SELECT * FROM g, LATERAL (SELECT g.n + 1 AS m) x
+ALTER TABLE g ADD secret INT DEFAULT 7 FIRST
+SELECT * FROM star -- 1,1,
+SELECT * FROM nested -- 1,1,
+SELECT * FROM side -- 1,1,,2
+
+-- The triggers of REPLACE and IGNORE
+CREATE TABLE t (id INT PRIMARY KEY, v INT CHECK (v > 0))
+CREATE TABLE log (id INT AUTO_INCREMENT PRIMARY KEY, v INT)
+CREATE TABLE total (id INT PRIMARY KEY, n INT)
+CREATE TABLE history (v INT UNIQUE)
+CREATE TRIGGER logged AFTER INSERT ON t FOR EACH ROW BEGIN INSERT INTO log (v) VALUES (NEW.v); INSERT INTO log VALUES (NULL, 0); UPDATE total SET n = n + 1 WHERE id = 1; INSERT INTO total VALUES (1, 0) ON DUPLICATE KEY UPDATE n = n + 1; INSERT IGNORE INTO history VALUES (0); END
+REPLACE INTO t VALUES (1, 1), (1, 2)
+SELECT COUNT(*) FROM log -- 4
+CREATE TRIGGER kept AFTER INSERT ON log FOR EACH ROW INSERT INTO history VALUES (NEW.id)
+REPLACE INTO t VALUES (1, 3) -- 1235
+INSERT IGNORE INTO t VALUES (2, 3) -- 1235
+DROP TRIGGER kept
+CREATE TRIGGER moved AFTER DELETE ON t FOR EACH ROW UPDATE history SET v = OLD.v
+REPLACE INTO t VALUES (1, 3) -- 1235
+
+-- SET columns
+CREATE TABLE s (id INT, f SET('z', 'b', 'a'), n INT)
+INSERT INTO s (id, f) VALUES (1, 'b'), (2, 'a,z'), (3, ''), (4, NULL), (5, 'z')
+SELECT id, f + 0, CAST(f AS UNSIGNED) FROM s ORDER BY f -- 4,, 3,0,0 5,1,1 1,2,2 2,5,5
+SELECT id FROM s WHERE f & 2 OR f = 5 -- 1 2
+SELECT id FROM s WHERE f -- 1 2 5
+SELECT id FROM s WHERE f IN (1, 2) -- 1 5
+SELECT id FROM s WHERE f = 'z,a' OR f > 'y' -- 2 5
+SELECT SUM(f), MAX(f), MAX(CONCAT(f) + 0) FROM s -- 8,z,a,0
+UPDATE s SET n = f, f = f | 2 WHERE id = 2
+SELECT n, f FROM s WHERE id = 2 -- 5,z,b,a
+ALTER TABLE s MODIFY f INT
+SELECT f FROM s WHERE id < 3 -- 2 7
+
+-- information_schema
+CREATE DATABASE elsewhere
+CREATE TABLE elsewhere.far (a INT)
+SELECT table_name FROM information_schema.tables WHERE table_name = 'far' AND table_name NOT IN (SELECT table_name FROM information_schema.tables WHERE table_schema = 'main') -- far
+SELECT table_schema = 'main' FROM information_schema.tables WHERE table_name = 'far' -- 0
+SELECT table_name FROM information_schema.tables WHERE CASE WHEN 1 AND table_schema = 'main' AND 1 THEN 0 ELSE table_name = 'far' END -- far
+SELECT table_name FROM information_schema.tables WHERE (table_schema = 'main') = 0 AND table_name = 'far' -- far
+SELECT b.table_name FROM information_schema.tables a JOIN information_schema.tables b ON b.table_name = 'far' WHERE a.table_schema = 'main' AND a.table_name = 'g' -- far
+SELECT a.table_name FROM information_schema.tables a LEFT JOIN information_schema.columns c ON a.table_schema = 'main' AND c.table_schema = 'main' WHERE a.table_name = 'far' -- far
+SELECT (SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'far') FROM information_schema.tables WHERE table_schema = 'main' AND table_name = 'g' -- 1
+
+-- Named locks
+SELECT GET_LOCK('a', 0) -- 1
+USE main
+USE elsewhere -- 1235
+SELECT RELEASE_LOCK('a') -- 1
+USE elsewhere

@@ -309,12 +309,12 @@ const KEY_TYPES: readonly Case[] = [
 const STORED_VALUES: readonly Case[] = [
   "CREATE TABLE spot (s VARCHAR(5), kept INT AS (LOCATE('x', s)) STORED, computed INT AS (LOCATE('x', s)))",
   "INSERT INTO spot (s) VALUES ('aX')",
+  ["ALTER TABLE spot CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", 1235],
+  ["ALTER TABLE spot MODIFY s VARCHAR(9) COLLATE utf8mb4_bin", 1235],
+  ["SELECT kept, computed FROM spot", "2,2"],
+  "ALTER TABLE spot DROP kept",
   "ALTER TABLE spot CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
-  ["SELECT kept, computed FROM spot", "2,0"],
-  "CREATE TABLE mark (s VARCHAR(5), kept INT AS (LOCATE('x', s)) STORED)",
-  "INSERT INTO mark (s) VALUES ('aX')",
-  "ALTER TABLE mark MODIFY s VARCHAR(9) COLLATE utf8mb4_bin",
-  ["SELECT kept FROM mark", "2"],
+  ["SELECT computed FROM spot", "0"],
   "CREATE TABLE tag (a DECIMAL(4,1), label VARCHAR(9) AS (CONCAT(a, '!')) STORED)",
   "INSERT INTO tag (a) VALUES (1.5)",
   "ALTER TABLE tag MODIFY a DECIMAL(5,2)",
@@ -414,7 +414,7 @@ Deno.test("definitions behave as in MySQL", async ({ step }) => {
     });
     await step("stored SQL follows new column types", () => check(client, NEW_TYPES));
     await step("a functional key keeps its type", () => check(client, KEY_TYPES));
-    await step("a new collation keeps stored generated values", () => check(client, STORED_VALUES));
+    await step("a new collation cannot change stored generated values", () => check(client, STORED_VALUES));
     await step("ALTER TABLE converts and fills existing rows exactly", () => check(client, EXISTING_ROWS));
     await step("unnamed constraints get MySQL's numbers", () => check(client, CONSTRAINT_NAMES));
     await step("a JSON column is shown without a collation, which MySQL would reject", async () => {

@@ -36,7 +36,7 @@ ROLLBACK
 SELECT COUNT(*) FROM g -- 1
 LOCK TABLES g WRITE
 UPDATE g SET n = 1
-FLUSH PRIVILEGES
+FLUSH TABLES g
 UNLOCK TABLES
 
 -- A view keeps the columns of *
@@ -76,6 +76,22 @@ UPDATE s SET n = f, f = f | 2 WHERE id = 2
 SELECT n, f FROM s WHERE id = 2 -- 5,z,b,a
 ALTER TABLE s MODIFY f INT
 SELECT f FROM s WHERE id < 3 -- 2 7
+
+-- Rare types
+CREATE TABLE bytes (s VARCHAR(5) CHARACTER SET latin1, b BIT(8), y YEAR)
+INSERT INTO bytes VALUES ('é', 65, 2024)
+SELECT HEX(b), BIN(b), b + 0, CONCAT(b + 0), b = 65 FROM bytes -- 41,1000001,65,65,1
+SELECT CONCAT(b), LENGTH(b), CONVERT(b USING utf8mb4) LIKE 'a' FROM bytes -- A,1,1
+SELECT y = 24, y IN ('24'), y BETWEEN 99 AND 30, y + 0 = 24 FROM bytes -- 1,1,1,0
+SELECT y FROM bytes WHERE y = 24 -- 2024
+ALTER TABLE bytes MODIFY s VARBINARY(5) -- 1235
+ALTER TABLE bytes CONVERT TO CHARACTER SET binary -- 1235
+
+-- A new column's default uses the time zone
+SET time_zone = '+09:00'
+ALTER TABLE bytes ADD at DATETIME DEFAULT NOW(), ADD exact DATETIME(3) DEFAULT NOW(3), ADD stamp TIMESTAMP DEFAULT NOW()
+SELECT ABS(TIMESTAMPDIFF(HOUR, at, NOW())), ABS(TIMESTAMPDIFF(HOUR, exact, NOW())), ABS(TIMESTAMPDIFF(HOUR, stamp, NOW())) FROM bytes -- 0,0,0
+SET time_zone = '+00:00'
 
 -- information_schema
 CREATE DATABASE elsewhere

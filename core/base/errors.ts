@@ -87,7 +87,7 @@ export const ERROR_CODES = {
   response_not_stored: {
     retry: "never",
     mayHaveCommitted: true,
-    meaning: "The write has already committed, but its response was too large to store.",
+    meaning: "The write has already committed, but its response was too large or too old to keep.",
   },
   // Database errors.
   /** The database does not exist. Check the name, or create the database. */

@@ -45,7 +45,7 @@ const OTHERS = ` (other statements)${TRUNCATED}`;
 const CALL_LENGTH_MAX = 200;
 /** Matches the keys of statements that the node, drivers and tools send for their own purposes. */
 const HOUSEKEEPING =
-  /^ (?:\/\* (?:console|mount) \*\/|(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:modules\.tidy|timers\.fire|writes\.answer)$|(?:SELECT|WITH)\b(?! walraft_rows\b|.*\bINTO\b).*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
+  /^ (?:\/\* (?:console|mount) \*\/|(?:EXPLAIN|PRAGMA|SAVEPOINT|RELEASE|ROLLBACK)\b|CALL (?:modules\.(?:tidy|omit_responses)|timers\.fire|writes\.(?:answer|oldest))$|(?:SELECT|WITH)\b(?! walraft_rows\b|.*\bINTO\b).*\b(?:sqlite_|pragma_|_walraft|walraft_new))/i;
 /** Matches calls that manage or inspect modules, timers and jobs. */
 const MANAGEMENT = /^ CALL (?:(?:modules|timers|writes)\.\w+|jobs\.(?:next|count|list))$/;
 

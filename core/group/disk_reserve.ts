@@ -45,6 +45,7 @@ export class DiskReserve {
   #triedMs = -Infinity;
   #waiting: (() => void)[] = [];
   #refusedMs = -Infinity;
+  #measured = { nowMs: -Infinity, untilPosition: 0 };
   /** The log position up to which the last measurement guarantees space for a checkpoint. */
   #safePosition: LogPosition = 0;
 
@@ -96,6 +97,15 @@ export class DiskReserve {
   /** Returns the free space that no checkpoint needs. */
   unclaimedBytes(): number {
     return this.spareBytes - this.#deps.checkpointNeed();
+  }
+
+  /** Like `unclaimedBytes`, but cheap enough for every write. It subtracts what the log has grown since it measured. */
+  get recentlyUnclaimedBytes(): number {
+    const { clock, log: { endPosition } } = this.#deps;
+    if (clock.nowMs() - this.#measured.nowMs >= TRY_MS) {
+      this.#measured = { nowMs: clock.nowMs(), untilPosition: endPosition + this.unclaimedBytes() };
+    }
+    return this.#measured.untilPosition - endPosition;
   }
 
   /** Whether the disk has space for a single log append of this size. */

@@ -127,6 +127,11 @@ export class Driver {
   }
 
   /** See `DiskReserve`. */
+  get recentlyUnclaimedBytes(): number {
+    return this.#deps.reserve.recentlyUnclaimedBytes;
+  }
+
+  /** See `DiskReserve`. */
   get spareBytes(): number {
     return this.#deps.reserve.spareBytes;
   }

@@ -132,6 +132,10 @@ const DATABASES = {
     "info",
     "A write rebuilt the expression, partial and generated-column indexes that another SQLite version had computed.",
   ],
+  deleted_data_kept: [
+    "warn",
+    "A write did not overwrite the pages that it freed, because that might not have fit. Logged once per database.",
+  ],
   rolled_back: ["info", "A database was rolled back to an earlier point in time."],
   restore_partly_checked: [
     "warn",

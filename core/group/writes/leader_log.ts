@@ -44,6 +44,11 @@ export class LeaderLog {
     return this.#driver.raft.uncommittedBytes < this.#uncommittedBytesMax / 2;
   }
 
+  /** The disk space that a transaction may use to overwrite deleted data. The other half is a margin. */
+  get overwriteBytesMax(): number {
+    return this.isFull ? 0 : this.#driver.recentlyUnclaimedBytes / 2;
+  }
+
   /** Whether the disk is full. If so, only writes that free space are accepted. */
   get isFull(): boolean {
     return this.#driver.rejectsWrites;

@@ -36,6 +36,8 @@ export interface PendingWrite extends Turn<WriteCommitted> {
   readonly runsAlone?: boolean;
   /** Whether another node is waiting for the result. It reports `commit_unknown` soon after the deadline. */
   readonly isForwarded?: boolean;
+  /** Set after the write did not fit on a disk. It then runs again without overwriting the pages that it frees. */
+  keepsDeleted?: true;
 }
 
 /** An interactive transaction that is waiting for the write lock. */

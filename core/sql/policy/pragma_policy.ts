@@ -140,6 +140,8 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
   cell_size_check: [SWITCH, "SELECT 0 AS cell_size_check WHERE 0"],
   checkpoint_fullfsync: [SWITCH, "SELECT 0 AS checkpoint_fullfsync WHERE 0"],
   fullfsync: [SWITCH, "SELECT 0 AS fullfsync WHERE 0"],
+  // The writer always overwrites deleted data, which no query can observe.
+  secure_delete: [/^(?:|[0-2]|on|off|yes|no|true|false|fast)$/i, "SELECT 1 AS secure_delete"],
   // This setting is irrelevant, because every function that a schema can call is harmless.
   trusted_schema: [SWITCH, "SELECT 0 AS trusted_schema WHERE 0"],
   // These values are always in effect.
@@ -164,7 +166,6 @@ const SETTLED: Readonly<Record<string, readonly [values: RegExp, response: strin
 const FIXED: ReadonlyMap<string, readonly [words: readonly RegExp[], hasRow: boolean]> = new Map([
   ["auto_vacuum", [[/^none$/i, /^full$/i, /^incremental$/i], false]],
   ["page_size", [[], false]],
-  ["secure_delete", [[OFF], true]],
   ["hard_heap_limit", [[], true]],
   ["soft_heap_limit", [[], true]],
   ["max_page_count", [[], true]],

@@ -85,6 +85,11 @@ function stampOf(session: SqlSession, tables: readonly KeyTable[]): string {
 /** Measures what deleting all keys would free, because only one of the SQLite builds has `dbstat`. */
 function countPages(session: SqlSession, tables: readonly KeyTable[]): number {
   const before = usedPages(session);
+  // Overwriting the pages would be wasted, because the deletion is rolled back.
+  const setMode = (mode: string): unknown =>
+    session.examine(`PRAGMA main.secure_delete = ${mode}`, [], () => {});
+  const [mode] = session.examine("PRAGMA main.secure_delete", [], firstNumber);
+  setMode("OFF");
   session.internal("SAVEPOINT walraft_keys");
   const count = (): number => {
     for (const { name } of tables) session.examine(`DELETE FROM ${name}`, [], () => undefined);
@@ -92,7 +97,9 @@ function countPages(session: SqlSession, tables: readonly KeyTable[]): number {
     return before - usedPages(session) + 2 * tables.length;
   };
   return finishing(count, () => {
-    if (session.connection.failure !== undefined || session.connection.isAutocommit()) return;
+    if (session.connection.failure !== undefined) return;
+    session.withDeadline(Infinity, () => setMode(["OFF", "ON", "FAST"][mode!]!));
+    if (session.connection.isAutocommit()) return;
     session.internal("ROLLBACK TO walraft_keys");
     session.internal("RELEASE walraft_keys");
   });

@@ -55,7 +55,7 @@ export class PrivateDatabase implements Disposable {
     this.#db = this.#connection.db;
     this.#transactions = new PrivateTransactions(this.#db);
     this.#foreignKeys = new PrivateForeignKeys(this.#db, this.#transactions);
-    this.#db.exec("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF");
+    this.#db.exec("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON");
   }
 
   /** Like `run`, but also accepts CALL, libSQL's ALTER COLUMN and walraft's stored setting, which only a node's writer implements. */

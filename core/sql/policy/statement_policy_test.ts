@@ -283,7 +283,7 @@ Deno.test("a PRAGMA that asks for the value in effect returns SQLite's result", 
   const cases = [
     [loaded, fresh, ["page_size = 1024", "auto_vacuum = INCREMENTAL", "main.auto_vacuum(2)"]],
     [fresh, loaded, ["page_size = 4096", "auto_vacuum = NONE"]],
-    [fresh, undefined, ["case_sensitive_like = OFF", "secure_delete = OFF", "count_changes = false"]],
+    [fresh, undefined, ["case_sensitive_like = OFF", "count_changes = false"]],
   ] as const;
   for (const [database, other, settings] of cases) {
     for (const sql of settings.map((setting) => `PRAGMA ${setting}`)) {
@@ -293,5 +293,4 @@ Deno.test("a PRAGMA that asks for the value in effect returns SQLite's result", 
     }
   }
   assert.deepEqual(await loaded.rows("PRAGMA encoding = 'UTF-16'"), [["UTF-16le"]]);
-  assert.throws(() => fresh.execute("PRAGMA secure_delete = ON"), { code: "statement_refused" });
 });

@@ -14,6 +14,7 @@ function start(uploads: Step[], backup: Step = failing("forbidden")) {
     return step();
   };
   const context = stubContext({
+    cluster: returning({}),
     database: () => ({
       backup: () => ({ [Symbol.asyncIterator]: () => ({ next: () => record("backup", backup) }) }),
     }),

@@ -16,6 +16,7 @@ class Bench {
     this.index++;
     this.database.append(this.index, {
       kind: "pages",
+      transactions: 1,
       databaseId: 1,
       pageSize: PAGE,
       wallMs: 0,

@@ -107,6 +107,14 @@ Deno.test("entry bodies of version 1 can be read", () => {
   deepStrictEqual(bytes.subarray(body.offsets[1]!, body.offsets[1]! + 512), frame(7).bytes);
 });
 
+Deno.test("a pages entry with a transaction count matches its golden file, and older ones have none", () => {
+  const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("pages_counted.hex", DIRECTORY)).trim());
+  const options = { wallMs: WALL_MS, databaseId: 2, pageSize: 512, pageCount: 9, entryBytesMax: 1_200 };
+  deepStrictEqual(encodePages([frame(1)], { ...options, transactions: 3 }), [kept]);
+  const bodies = [kept, golden().get("pages")!].map((bytes) => decodeEntryBody(bytes));
+  deepStrictEqual(bodies.map((body) => body.kind === "pages" && body.transactions), [3, 0]);
+});
+
 Deno.test("the rollback entry matches its golden file and can be read", () => {
   const kept = Uint8Array.fromHex(Deno.readTextFileSync(new URL("rollback_body.hex", DIRECTORY)).trim());
   const body = { wallMs: WALL_MS, databaseId: 2 ** 40, name: "main", keepAs: "main-undone" };

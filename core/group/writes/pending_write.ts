@@ -32,7 +32,7 @@ export interface Turn<T> {
 export interface PendingWrite extends Turn<WriteCommitted> {
   readonly request: WriteRequest;
   readonly bytes: number;
-  /** Whether the write must run in its own batch because it previously crashed an executor. */
+  /** Whether the write must run in its own batch, because it previously crashed an executor or asked for its own log entry. */
   readonly runsAlone?: boolean;
   /** Whether another node is waiting for the result. It reports `commit_unknown` soon after the deadline. */
   readonly isForwarded?: boolean;

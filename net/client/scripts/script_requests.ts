@@ -10,6 +10,7 @@ import type {
   WriteOptions,
 } from "../values/row_types.ts";
 import { isWalraftError, WalraftError } from "../walraft_error.ts";
+import { IN_OWN_ENTRY } from "../write_calls.ts";
 import type { Request } from "./pending_statements.ts";
 
 /** These options preserve duplicate column names and the difference between REAL and INTEGER. */
@@ -43,7 +44,7 @@ export async function sendAlone(
   { sql, params = [] }: SqlStatement,
   options: SendOptions & ScriptView,
 ): Promise<ScriptResponse> {
-  const exact = { ...options, ...EXACT_ROWS };
+  const exact = { ...options, ...EXACT_ROWS, ...IN_OWN_ENTRY };
   const result = await database.run<SqlRowArray>(sql, params, exact).catch((error) => {
     // A PRAGMA may set a value, so it is resent as a write, which creates the database.
     const isFirst = keywordOf(sql) === "PRAGMA" && isWalraftError(error, "database_not_found");
@@ -70,7 +71,8 @@ export async function sendBatch(
   });
   const foreignKeys = isUnchecked ? "unchecked" : initial;
   try {
-    const batch = await database.batch<SqlRowArray>(statements, { ...options, ...EXACT_ROWS, foreignKeys });
+    const exact = { ...options, ...EXACT_ROWS, ...IN_OWN_ENTRY, foreignKeys } as const;
+    const batch = await database.batch<SqlRowArray>(statements, exact);
     return { ...batch, results: positions.map((position) => batch.results[position]!) };
   } catch (error) {
     const failed = failedIndexOf(error);

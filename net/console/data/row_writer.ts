@@ -1,5 +1,6 @@
 /** Sends row edits and reports conflicts with concurrent changes. */
 import type { Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
+import { IN_OWN_ENTRY } from "../../client/write_calls.ts";
 import { CutValue, toCellText } from "../grid/cell.ts";
 import {
   changedColumns,
@@ -14,7 +15,7 @@ import {
 import { readerOf, toRow, withStoredBytes } from "./table_reader.ts";
 import type { Table, TableColumn } from "./table_schema.ts";
 
-const EXACT = { rows: "arrays", integers: "bigint" } as const;
+const EXACT = { rows: "arrays", integers: "bigint", ...IN_OWN_ENTRY } as const;
 
 interface CellChange {
   readonly database: Database;

@@ -1,14 +1,14 @@
 import { clusterHashOf } from "../archive/owners.ts";
 import { StoredFiles } from "../archive/restore_files.ts";
 import { archivedChanges } from "../archive/restore_history.ts";
-import type { Milliseconds } from "../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../base/ids.ts";
 import type { ArchiveService } from "../group/archive_service.ts";
 import type { GroupOptions } from "../group/group_options.ts";
 import { arrivalOf, requireOwnPoint } from "../group/reads/arrival.ts";
 import { isHiddenInLog } from "../group/reads/name_history.ts";
 import { notFound } from "../group/reads/read_path.ts";
 import type { Database } from "../pages/database.ts";
-import type { PastChange } from "../service/databases.ts";
+import type { EntryRange, PastChange } from "../service/databases.ts";
 import { hiddenStates } from "./dropped_states.ts";
 
 interface PastChangesDeps extends Pick<GroupOptions, "store" | "archive" | "clock" | "changed"> {
@@ -74,6 +74,35 @@ function timeSteps(untilMs: Milliseconds): Milliseconds[] {
   return steps.reverse();
 }
 
+/** Unlike `historyFrom`, this excludes the history that the next query would release. */
+function readableFrom({ historyFrom, oldestNeeded }: Database): LogIndex {
+  return Math.max(historyFrom, oldestNeeded);
+}
+
+/** Lists single log entries, oldest first. */
+export function loggedEntries(
+  store: GroupOptions["store"],
+  database: Database,
+  { countMax, lastIndex = Infinity }: EntryRange,
+): PastChange[] {
+  const { feed, pageSize, transactionCounts } = database;
+  const firstIndex = Math.max(readableFrom(database), database.namedAt()) + 1;
+  const entries: PastChange[] = [];
+  let change = feed.lastChange(Math.min(lastIndex, database.published));
+  while (change !== undefined && change.index >= firstIndex && entries.length < countMax) {
+    const { index, versionCount } = change;
+    change = feed.lastChange(index - 1);
+    entries.push({
+      index,
+      wallMs: store.times.notBefore(index) ?? store.times.latestMs,
+      bytes: (versionCount - (change?.versionCount ?? 0)) * pageSize,
+      source: "log",
+      transactions: transactionCounts.at(index),
+    });
+  }
+  return entries.reverse();
+}
+
 function loggedChanges(
   store: GroupOptions["store"],
   name: string,
@@ -92,11 +121,13 @@ function loggedChanges(
     const database = store.findAt(name, last);
     const change = database?.feed.lastChange(Math.min(last, database.published));
     if (database === undefined || change === undefined) continue;
-    const index = Math.max(change.index, database.namedAt(last));
-    if (index === changes.at(-1)?.index) continue;
+    const changedAt = Math.max(change.index, database.namedAt(last));
+    // The state after an older change can still be read at a later index, until the next change.
+    const index = Math.max(changedAt, readableFrom(database));
+    if (index > last || index === changes.at(-1)?.index) continue;
     changes.push({
       index,
-      wallMs: store.times.notBefore(index) ?? endMs,
+      wallMs: store.times.notBefore(changedAt) ?? endMs,
       bytes: (change.versionCount - (reported.get(database) ?? 0)) * database.pageSize,
       source: "log",
     });

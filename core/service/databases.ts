@@ -117,8 +117,14 @@ export interface Databases {
    *
    * @param untilMs the wall-clock time at which the list ends; defaults to now
    * @param tokenCreatedMs see `AsOf`
+   * @param entries selects single log entries instead of merged changes
    */
-  changes(name: string, untilMs?: Milliseconds, tokenCreatedMs?: Milliseconds): Promise<PastChange[]>;
+  changes(
+    name: string,
+    untilMs?: Milliseconds,
+    tokenCreatedMs?: Milliseconds,
+    entries?: EntryRange,
+  ): Promise<PastChange[]>;
   /**
    * Compares this database with another database or point in time, and returns the schema and row
    * differences. The other database or point in time is the "before" side. Rows are matched by key.
@@ -266,6 +272,15 @@ export interface PastChange extends Pick<PointInTimeInfo, "index" | "source"> {
   readonly wallMs: Milliseconds;
   /** The number of bytes written. The log stores whole pages, whereas the archive stores compressed pages. */
   readonly bytes: number;
+  /** The number of transactions in a single log entry, or 0 if it is unknown. */
+  readonly transactions?: number;
+}
+
+/** Selects the newest log entries that changed a database, among those whose preceding state can be read. */
+export interface EntryRange {
+  readonly countMax: number;
+  /** Default: the current index. */
+  readonly lastIndex?: LogIndex | undefined;
 }
 
 export interface DatabaseDescription {

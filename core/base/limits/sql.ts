@@ -49,6 +49,8 @@ export const SQL_LIMITS = {
    * unless the diff is streamed.
    */
   diffRowBytesMax: 8 * MIB,
+  /** Maximum number of log entries in one history response. The main thread lists this many in a few milliseconds. */
+  historyEntriesMax: 2_000,
   /** Default number of changes in one change feed response. */
   changesDefault: 1_000,
   /** Maximum number of changes in one change feed response, which an executor builds in memory. */

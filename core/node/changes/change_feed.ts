@@ -28,7 +28,7 @@ const RESPONSE_BYTES_MAX = 127 * 1024 * 1024;
 /** See `Changes.readChanges`. */
 export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest): Promise<ChangesResponse> {
   const { clock, store, reads, pool } = deps;
-  const { database: name, tables, changesMax, format, signal, tokenId } = request;
+  const { database: name, tables, detail, changesMax, format, signal, tokenId } = request;
   const deadlineMs = clock.nowMs() + request.timeoutMs;
   const position = request.after === undefined ? undefined : parsePosition(request.after);
   await reads.catchUp(deadlineMs);
@@ -53,7 +53,9 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
   if (oldest < lastChangeAt(database, database.historyFrom)) return reset("expired");
   const isUnchanged = from > 0 && lastChangeAt(database, viewIndexOf(database, to)) <= from;
   // With a table filter, the job runs anyway in order to reject unknown names.
-  if (isUnchanged && tables === undefined) return { ...nothing, position: `${to}`, index: to, isUnchanged };
+  if (isUnchanged && tables === undefined && detail !== "summary") {
+    return { ...nothing, position: `${to}`, index: to, isUnchanged };
+  }
   const bytesMax = Math.min(RESPONSE_BYTES_MAX, bufferLimits(deps.memory).responsesBytesMax);
   const newer = database.openView(viewIndexOf(database, to));
   const older = from === 0 ? undefined : database.openView(viewIndexOf(database, from));
@@ -61,7 +63,16 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
     const { bytes } = await pool.read(newer, {
       kind: "changes",
       sql: older !== undefined && versionsBetween(older, newer) <= FEW_VERSIONS ? "few changes" : "changes",
-      changes: { from, to, place: partial?.place, tables, changesMax, bytesMax, olderIndex: older?.index },
+      changes: {
+        from,
+        to,
+        place: partial?.place,
+        tables,
+        detail,
+        changesMax,
+        bytesMax,
+        olderIndex: older?.index,
+      },
       otherViews: older && [older],
       ...{ parameters: [], rowShape: "arrays", format, deadlineMs, signal, tokenId },
     });

@@ -9,8 +9,9 @@ import type { PageSource } from "../page_source.ts";
 import type { EncodedFields, ResultFormat } from "../values.ts";
 import { BtreeFile } from "./btree_file.ts";
 import type { HolderHints } from "./changed_chains.ts";
-import { encodeChanges, type PlacedChange } from "./encode_changes.ts";
-import { type FeedTable, feedTables } from "./feed_tables.ts";
+import { omittedTrees, summarize } from "./change_summary.ts";
+import { type ChangeDetail, encodeChanges, encodeSummary, type PlacedChange } from "./encode_changes.ts";
+import { type FeedTable, feedTables, rootPages } from "./feed_tables.ts";
 import { changesOf, type Lookup, lookUp, lookupsOf, type Side } from "./row_lookups.ts";
 import { findTouchedTrees, listedPagesMax, scannedTrees, type TouchedTrees } from "./touched_trees.ts";
 import { differingCells, TreeCursor } from "./tree_difference.ts";
@@ -23,6 +24,7 @@ export interface ChangesTask {
   readonly place?: ChangePlace | undefined;
   /** Defaults to all tables. */
   readonly tables?: readonly string[] | undefined;
+  readonly detail?: ChangeDetail | undefined;
   readonly changesMax: number;
   /** The maximum encoded size of a part. Default: no limit. */
   readonly bytesMax?: number | undefined;
@@ -92,6 +94,15 @@ export class ChangeReader {
     const key = JSON.stringify([task.from, task.to, task.tables]);
     const listed = states.before && (this.#unfinished.get(key) ?? this.#list(states, files.after, newer));
     const touched = states.before && (listed ?? scannedTrees(files.after, states.isChanged));
+    if (task.detail === "summary") {
+      const olderRoots = (files.before.pageCount > 0 && states.before?.inspect(rootPages)) || new Map();
+      const inFeed = this.#tablesOf(states.after, files.after);
+      const omitted = files.after.pageCount === 0
+        ? []
+        : states.after.inspect((database) => omittedTrees(database, files.after, inFeed));
+      const summary = summarize(files, olderRoots, { tables: newer, omitted }, touched);
+      return { fields: encodeSummary(summary, format), isSchemaChanged: false };
+    }
     const { entries, next: unscanned } = findEntries(files, older, newer, touched, task);
     const count = readRows(entries, states, files.after);
     const { changes, next = entries[count]?.place ?? unscanned } = placeChanges(
@@ -101,7 +112,7 @@ export class ChangeReader {
     if (next === undefined && changes.length > 0) changes.push({ ...changes.pop()!, position: `${task.to}` });
     if (next !== undefined && listed !== undefined) this.#unfinished.set(key, listed);
     else this.#unfinished.delete(key);
-    const fields = encodeChanges(changes, format);
+    const fields = encodeChanges(changes, format, task.detail === "stored");
     if (fields.bytes.length <= (task.bytesMax ?? Infinity)) return { fields, next, isSchemaChanged: false };
     return { fields: encodeChanges([], format), isSchemaChanged: false, isTooLarge: true };
   }

@@ -33,10 +33,7 @@ const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
  * hide every name of a rowid that is needed.
  */
 export function feedTables(database: ComparedDatabase, file: BtreeFile): FeedTable[] {
-  const roots = new Map<string, PageNumber>();
-  database.read("SELECT name, rootpage FROM sqlite_schema WHERE type = 'table' AND rootpage", (row, next) => {
-    while (next()) roots.set(UTF8.decode(row.columnText(0)), Number(row.columnInteger(1)));
-  });
+  const roots = rootPages(database);
   return database.definitions()
     .filter(({ type, name, isInternal }) => type === "table" && !isInternal && roots.has(name))
     .flatMap(({ name, sql }): FeedTable[] => {
@@ -55,6 +52,15 @@ export function feedTables(database: ComparedDatabase, file: BtreeFile): FeedTab
       return [{ ...table, key, keyPositions: key.map((column, at) => stored?.indexOf(column.name) ?? at) }];
     })
     .sort((a, b) => a.root - b.root);
+}
+
+/** Returns the root page of every table that has a b-tree. */
+export function rootPages(database: ComparedDatabase): Map<string, PageNumber> {
+  const roots = new Map<string, PageNumber>();
+  database.read("SELECT name, rootpage FROM sqlite_schema WHERE type = 'table' AND rootpage", (row, next) => {
+    while (next()) roots.set(UTF8.decode(row.columnText(0)), Number(row.columnInteger(1)));
+  });
+  return roots;
 }
 
 function isSelectable(database: ComparedDatabase, table: string, definition: string): boolean {

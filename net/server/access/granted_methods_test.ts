@@ -348,7 +348,7 @@ Deno.test("every read of history is limited to the databases that existed since 
       ["query", query("SELECT 1", { asOf: asOf(1), caller: undefined, ...more })],
       ["backup", "shop", 9, "as_of", asOf(1), ...Object.values(more)],
       ["backup", "shop", 9, "stale", undefined, ...Object.values(more)],
-      ["changes", "shop", 8, ...last],
+      ["changes", "shop", 8, last[0], { countMax: 1 }],
       ["openPages", "shop", 8, 9, ...last],
       ["restoreAsOf", "shop", { asOf: asOf(1), replace: true }],
       ["branch", "shop", { name: "shop", asOf: asOf(1) }],

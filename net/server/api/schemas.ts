@@ -449,6 +449,10 @@ export const HistoryQuery = z.strictObject({
     error: 'must be a timestamp with a time zone, such as "2026-11-21T10:00:00Z"',
   })
     .optional(),
+  entries: z.int().min(1).max(LIMITS.historyEntriesMax).optional().describe(
+    "Lists up to this many of the newest log entries that can be undone, without grouping them.",
+  ),
+  last_index: z.int().min(1).optional().describe("With entries, omits the entries after this log index."),
 });
 
 export const AcknowledgeQuery = TimeoutQuery.extend({
@@ -474,6 +478,10 @@ export const ChangesQuery = TimeoutQuery.extend({
   consumer: z.string().optional().describe(
     "Reads as a named consumer, which needs write permission. after then defaults to the consumer's position, and " +
       "acknowledges everything before it.",
+  ),
+  detail: z.enum(["summary", "stored"]).optional().describe(
+    "summary returns the fields tables and omitted instead of rows. stored adds the hidden rowid of each deleted " +
+      "row, and returns text that is not valid UTF-8 as an object whose field text has the bytes.",
   ),
 });
 

@@ -128,15 +128,21 @@ export async function resume(exchange: Exchange): Promise<HttpResponse> {
 
 /** `GET /v1/databases/{database}/history` */
 export async function history(exchange: Exchange): Promise<HttpResponse> {
-  const { until } = exchange.query(HistoryQuery);
+  const { until, entries: countMax, last_index: lastIndex } = exchange.query(HistoryQuery);
+  if (countMax === undefined ? lastIndex !== undefined : until !== undefined) {
+    const message = "Cannot list the history: specify until without entries, or last_index with entries";
+    throw new NodeError("bad_request", message, { field: "query.entries" });
+  }
+  const entries = countMax === undefined ? undefined : { countMax, lastIndex };
   const untilMs = until === undefined ? undefined : Date.parse(until);
-  const changes = await exchange.node.changes(exchange.database, untilMs);
+  const changes = await exchange.node.changes(exchange.database, untilMs, undefined, entries);
   const response: ResponseBody<"History"> = {
-    changes: changes.map(({ wallMs, index, bytes, source }) => ({
+    changes: changes.map(({ wallMs, index, bytes, source, transactions }) => ({
       time: new Date(wallMs).toISOString(),
       index: index || null,
       bytes,
       source,
+      ...transactions !== undefined && { transactions: transactions || null },
     })),
   };
   return exchange.respond(200, response);

@@ -16,6 +16,7 @@ import { DROP } from "./backup/drop.ts";
 import { LOAD } from "./load/load.ts";
 import { RESTORE } from "./backup/restore.ts";
 import { ROLLBACK } from "./backup/rollback.ts";
+import { UNDO } from "./backup/undo.ts";
 import { BENCH } from "./bench/bench.ts";
 import { CERTS } from "./certs/certs.ts";
 import { CLUSTER } from "./cluster/cluster.ts";
@@ -53,7 +54,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
   ["Running SQLite applications:", [MOUNT, ...FILES, COPY_PROGRAM]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
-  ["Backup and history:", [BACKUP, RESTORE, BRANCH, RESUME, DIFF, ROLLBACK, TAKE_ARCHIVE]],
+  ["Backup and history:", [BACKUP, RESTORE, BRANCH, RESUME, DIFF, UNDO, ROLLBACK, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],
   ["Several clusters:", [FLEET, MOVE]],
   ["Deployment and monitoring:", [INIT, INSTALL, CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],

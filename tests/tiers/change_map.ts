@@ -79,6 +79,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/client/orm/": "build/drizzle_1 build/npm_package clients/rebuilds",
   "net/client/procedures/": "cluster/procedures clients/teams clients/tutorial",
   "net/client/scripts/": "scripts/",
+  "net/client/undo/": "net/cli/backup/undo clients/console",
   "net/common/": "net/server/ contracts/ formats/",
   "net/common/dqlite/": "dqlite/",
   "net/common/object_stores/": "archive/",

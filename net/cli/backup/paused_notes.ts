@@ -1,14 +1,8 @@
 /** The messages of the commands that pause a database, or that bring back a state whose timers are due. */
-import { callBuiltIn } from "../../client/jobs/built_in_call.ts";
+import { dueTimers } from "../../client/jobs/due_timers.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import type { ClientContext } from "../connection/client_command.ts";
 import { visible } from "../../common/visible_text.ts";
-
-interface Timer {
-  readonly module: string;
-  readonly procedure: string;
-  readonly due_ms: number;
-}
 
 export function notePaused(name: string, { client, output }: Pick<ClientContext, "client" | "output">): void {
   output.stderr(
@@ -27,20 +21,13 @@ export async function noteDueTimers(
   advice: string,
   { client, output, signal }: ClientContext,
 ): Promise<void> {
-  const list = async (asOf: number | undefined): Promise<Timer[]> => {
-    const options = { signal, ...asOf !== undefined && { asOf } };
-    return await callBuiltIn(
-      (sql, values) => client.database(name).query(sql, values, options),
-      "timers.list",
-      {},
-    );
-  };
+  const list = (asOf: number | undefined): Promise<string[]> =>
+    dueTimers(client.database(name), { signal, ...asOf !== undefined && { asOf } });
   try {
     // A cluster without history has only the current state.
-    const timers = await list(index).catch(() => list(undefined));
-    const due = timers.filter(({ due_ms }) => due_ms <= Date.now());
+    const due = await list(index).catch(() => list(undefined));
     if (due.length === 0) return;
-    const names = due.map(({ module, procedure }) => `${module}.${procedure}`).join(", ");
+    const names = due.join(", ");
     output.stderr(
       `Note: these timers of ${name} are due, and may change the recovered rows: ${
         visible(names)

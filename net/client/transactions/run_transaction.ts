@@ -32,10 +32,14 @@ export function streamOptions(
   };
 }
 
-/** Implements `Database.transaction`. */
+/**
+ * Implements `Database.transaction`.
+ * @param onCommit receives `TransactionStream.committedIndex`
+ */
 export async function runTransaction<T>(
   target: TransactionTarget,
   work: (tx: Transaction) => Promise<T>,
+  onCommit?: (index: number | undefined) => void,
 ): Promise<T> {
   const { runner: { runtime }, path, deadlineMs } = target;
   const signal = target.signal ?? NEVER_ABORTED;
@@ -63,6 +67,7 @@ export async function runTransaction<T>(
       await tx.end();
       isCommitting = true;
       await stream.commit();
+      onCommit?.(stream.committedIndex);
       return value;
     } catch (error) {
       await tx.end();

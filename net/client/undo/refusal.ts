@@ -1,0 +1,18 @@
+/** The reason why an entry cannot be undone exactly. Nothing was changed. */
+export class UndoRefused extends Error {
+  override name = "UndoRefused";
+  /** The options that would each lift this refusal. The caller describes them in its own terms. */
+  readonly remedies: readonly Remedy[];
+
+  constructor(reason: string, remedies: readonly Remedy[] = []) {
+    super(reason);
+    this.remedies = remedies;
+  }
+}
+
+export type Remedy =
+  | { readonly option: "wholeEntry" | "keepEdited" | "rollback" }
+  | { readonly option: "leave" | "restore"; readonly table: string };
+
+/** The remedy for a change that no option can undo. */
+export const ROLLBACK: readonly Remedy[] = [{ option: "rollback" }];

@@ -7,13 +7,12 @@ import { useMount } from "../mounts/use_mount.ts";
 import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { report, showError } from "../parts/messages.ts";
+import { reportPaused } from "../parts/report_paused.ts";
 import { TextField } from "../parts/text_field.tsx";
 
 /** The text of a rollback or restore dialog, worded to refer to the selected change. */
 export interface DialogWording {
   readonly title?: string;
-  /** The label of the confirmation button. */
-  readonly action?: string;
   /** Describes what is undone. */
   readonly children?: ComponentChildren;
 }
@@ -29,21 +28,22 @@ interface RollbackDialogProps extends DialogWording {
 }
 
 export function RollbackDialog(
-  { database, target, becomes, keepAs: proposed, onDone, onClose, title, action, children }:
-    RollbackDialogProps,
+  { database, target, becomes, keepAs: proposed, onDone, onClose, title, children }: RollbackDialogProps,
 ) {
   const [keepAs, setKeepAs] = useState(proposed);
+  const [paused, setPaused] = useState(false);
   const rollBack = async () => {
     requireDatabaseName(keepAs);
-    const done = await database.rollback({ ...target, keepAs });
+    const done = await database.rollback({ ...target, keepAs, paused });
     reportWarnings(done);
     report(`Rolled back ${database.name} to ${becomes}`);
+    if (paused) reportPaused(database.name);
     onDone(done.keptAs);
   };
   return (
     <ConfirmDialog
       title={title ?? `Roll back ${database.name}`}
-      action={action ?? "Roll back"}
+      action="Roll back"
       onConfirm={rollBack}
       onClose={onClose}
     >
@@ -61,6 +61,10 @@ export function RollbackDialog(
         spellcheck={false}
         onChange={setKeepAs}
       />
+      <label>
+        <input type="checkbox" checked={paused} onChange={() => setPaused(!paused)} />{" "}
+        Leave the database paused, so that no overdue timer changes the recovered rows
+      </label>
     </ConfirmDialog>
   );
 }
@@ -75,7 +79,7 @@ interface RestoreDialogProps extends DialogWording {
 }
 
 export function RestoreDialog(
-  { database, asOf, when, exists, onDone, onClose, title, action, children }: RestoreDialogProps,
+  { database, asOf, when, exists, onDone, onClose, title, children }: RestoreDialogProps,
 ) {
   const { name } = database;
   const restore = async () => {
@@ -86,7 +90,7 @@ export function RestoreDialog(
   return (
     <ConfirmDialog
       title={title ?? `Restore ${name}`}
-      action={action ?? "Restore database"}
+      action="Restore database"
       isDangerous={exists}
       {...(exists ? { nameToType: name } : {})}
       onConfirm={restore}

@@ -11,6 +11,7 @@ import { type PointInTime, toAsOf } from "./selected_time.ts";
 import { Comparison } from "./comparison.tsx";
 import { proposeName } from "./new_name.ts";
 import { RollbackEffects } from "./rollback_effects.tsx";
+import { UndoDialog } from "./undo_dialog.tsx";
 
 interface PointInTimePanelProps
   extends Pick<ViewProps, "me" | "onDatabasesChanged" | "onPointInTimeChanged"> {
@@ -22,15 +23,15 @@ interface PointInTimePanelProps
   readonly before: PastChange | undefined;
   /** True until the view has chosen which change to select initially. */
   readonly isSearching: boolean;
-  /** Called after a rollback or restore has replaced the database. */
+  /** Called after a rollback, a restore or an undo. */
   readonly onReplaced: () => void;
 }
 
 /**
- * The dialog that is open. The `before` and `after` dialogs return the database to its state before or after
- * the selected change. The `kept` dialog undoes the last rollback.
+ * The dialog that is open. The `undo` dialog reverses the selected change alone, and the `after` dialog returns the
+ * database to its state after that change. The `kept` dialog undoes the last rollback.
  */
-type Open = "branch" | "before" | "after" | "kept";
+type Open = "branch" | "undo" | "after" | "kept";
 
 const formatChangeTime = ({ time }: PointInTime): string =>
   describePointInTime(time.toISOString(), new Date());
@@ -45,11 +46,11 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
   const asOf = pointInTime && toAsOf(pointInTime);
   const branchName = proposeName(me, name, "branch", pointInTime?.time ?? new Date());
   const keepAs = info && proposeName(me, name, "undone", new Date());
+  const [firstIndex, lastIndex] = [(before?.index ?? 0) + 1, pointInTime?.index];
   const onRolledBack = (kept: string) => {
     setKeptAs(kept);
     onReplaced();
   };
-  const target = open === "before" ? before : open === "after" ? pointInTime : undefined;
   return (
     <section class="point-in-time-panel" aria-label="Selected point in time">
       {keptAs === undefined ? null : <KeptNote keptAs={keptAs} onUndo={() => setOpen("kept")} />}
@@ -78,10 +79,13 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
           />
         )
         : null}
-      {target !== undefined && pointInTime !== undefined
+      {open === "undo" && lastIndex !== undefined
+        ? <UndoDialog {...{ database, firstIndex, lastIndex, onClose }} onDone={onReplaced} />
+        : null}
+      {open === "after" && pointInTime !== undefined
         ? (
           <ReturnDialog
-            {...{ database, info, pointInTime, target, keepAs, onRolledBack, onReplaced, onClose }}
+            {...{ database, info, pointInTime, keepAs, onRolledBack, onReplaced, onClose }}
           />
         )
         : null}
@@ -102,8 +106,6 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
 interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "info" | "onReplaced"> {
   /** The selected change. */
   readonly pointInTime: PointInTime;
-  /** The state to return to: `pointInTime` itself, or the state before it. */
-  readonly target: PointInTime;
   /**
    * The name of the database in which a rollback will keep the current state. If the state cannot be kept,
    * this is undefined and the dialog offers a restore instead of a rollback.
@@ -114,18 +116,15 @@ interface ReturnDialogProps extends Pick<PointInTimePanelProps, "database" | "in
 }
 
 function ReturnDialog(
-  { database, info, pointInTime, target, keepAs, onRolledBack, onReplaced, onClose }: ReturnDialogProps,
+  { database, info, pointInTime, keepAs, onRolledBack, onReplaced, onClose }: ReturnDialogProps,
 ) {
-  const isUndo = target !== pointInTime;
   const change = `the change at ${formatChangeTime(pointInTime)}`;
   const wording: DialogWording = info === undefined ? {} : {
-    ...(isUndo
-      ? { title: `Undo ${change}?`, action: "Undo change" }
-      : { title: `Keep ${change} and undo later ones?` }),
-    children: <RollbackEffects {...{ database, info, pointInTime, isUndo }} />,
+    title: `Keep ${change} and undo later ones?`,
+    children: <RollbackEffects {...{ database, info, pointInTime }} />,
   };
-  const asOf = toAsOf(target);
-  const when = `${formatChangeTime(target)}, ${isUndo ? "before" : "after"} the selected change`;
+  const asOf = toAsOf(pointInTime);
+  const when = `${formatChangeTime(pointInTime)}, after the selected change`;
   if (keepAs === undefined) {
     return (
       <RestoreDialog
@@ -162,8 +161,7 @@ interface ActionsProps extends PointInTimePanelProps {
 }
 
 function Actions(
-  { database: { name }, info, pointInTime, before, me, mayBranch, onOpen, onPointInTimeChanged }:
-    ActionsProps,
+  { database: { name }, info, pointInTime, me, mayBranch, onOpen, onPointInTimeChanged }: ActionsProps,
 ) {
   const index = pointInTime?.index;
   const isPresent = info !== undefined && (pointInTime === undefined || (index ?? 0) >= info.index);
@@ -173,6 +171,9 @@ function Actions(
   const isMounted = useMount().owner !== undefined;
   const mayReturn = isUserDatabase && !isMounted && pointInTime !== undefined &&
     hasPermission(me, "schema", name);
+  // An undo also reads the state before the change.
+  const mayUndo = isUserDatabase && !isMounted && (index ?? 0) > (info?.historyIndex ?? Infinity) &&
+    hasPermission(me, "write", name);
   const browse = () => {
     onPointInTimeChanged(isPresent ? undefined : index);
     go({ view: "data", database: name, rest: [] });
@@ -190,8 +191,8 @@ function Actions(
           </button>
         )
         : null}
-      {mayReturn && info !== undefined && before !== undefined
-        ? <button type="button" class="primary" onClick={() => onOpen("before")}>Undo this change…</button>
+      {mayUndo
+        ? <button type="button" class="primary" onClick={() => onOpen("undo")}>Undo this change…</button>
         : null}
     </div>
   );

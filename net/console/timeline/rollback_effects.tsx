@@ -8,15 +8,13 @@ interface RollbackEffectsProps {
   readonly database: Database;
   readonly info: DatabaseInfo;
   readonly pointInTime: PointInTime;
-  /** True if the selected change is undone along with the later ones. */
-  readonly isUndo: boolean;
 }
 
 /**
  * Shows the later changes that a rollback would undo. It compares the target state with the current state,
  * because the timeline's list of changes may be out of date.
  */
-export function RollbackEffects({ database, info, pointInTime, isUndo }: RollbackEffectsProps) {
+export function RollbackEffects({ database, info, pointInTime }: RollbackEffectsProps) {
   const { value: later, error, isLoading } = useLoaded(
     async (signal) =>
       info.bytes > AUTOMATIC_BYTES_MAX
@@ -24,7 +22,7 @@ export function RollbackEffects({ database, info, pointInTime, isUndo }: Rollbac
         : summarize(await database.diff({ fromAsOf: toAsOf(pointInTime), limit: 0, signal })),
     [database],
   );
-  const undoes = `This ${isUndo ? "also " : ""}undoes all later changes`;
+  const undoes = "This undoes all later changes";
   const text = isLoading
     ? `${undoes}. Counting them…`
     : error !== undefined

@@ -111,9 +111,12 @@ Deno.test({
       await page.see("The previous state was saved as database mistake");
       deepEqual([await count(), await count("mistake")], [30, 2]);
       await page.click("Undo the rollback…");
+      await page.click("Leave the database paused", "dialog");
       await page.click("Roll back", "dialog .buttons");
       await page.see("saved as database shop-undone-");
       equal(await count(), 2);
+      await page.see("shop is paused");
+      equal(await shop.resume(), true);
     });
 
     await test.step("a token that cannot create databases restores in place after confirmation", async () => {
@@ -153,7 +156,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the timeline hides idle timer runs, and undoes a change along with later ones",
+  name: "the timeline hides idle timer runs, and undoes one change while keeping later ones",
   ignore: !hasBrowser,
   fn: async () => {
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
@@ -188,10 +191,27 @@ Deno.test({
 
     await board.execute("INSERT INTO note VALUES (1), (2)");
     await page.click("Undo this change…");
-    await page.see("This also undoes all later changes: note +2.");
+    await page.see("This will restore 3 rows of task. All later changes are kept.");
     await page.click("Undo change", "dialog");
-    await page.see("The previous state was saved as database");
-    deepEqual([await count("task"), await count("note")], [3, 0]);
+    await page.see("Undid the change at index");
+    deepEqual([await count("task"), await count("note")], [3, 2]);
+
+    // The list has not been reloaded, so these changes all fall between its newest item and the selected index.
+    await board.execute("INSERT INTO note VALUES (3)");
+    const { index } = await board.execute("UPDATE note SET id = 0 WHERE id > 1");
+    await board.execute("UPDATE note SET id = 9 WHERE rowid = 2");
+    const { index: last } = await board.execute("UPDATE task SET id = 7");
+    await page.page.evaluate(`location.hash = "#/timeline/board/${new Date().toISOString()}/${last}"`);
+    await page.click("Undo this change…");
+    await page.see("The timeline groups several changes here");
+    doesNotMatch(await page.text(), /This will/);
+    await page.page.select("dialog select", String(index));
+    await page.see("rows of note were changed or deleted since: note (rowid = 2)");
+    await page.click("Skip the edited rows", "dialog");
+    await page.see("This will revert 1 row of note.");
+    await page.click("Undo change", "dialog");
+    await page.see("except for note (rowid = 2)");
+    equal((await board.first("SELECT group_concat(id) AS ids FROM note"))?.ids, "1,9,3");
     deepEqual(page.faults, []);
   },
 });

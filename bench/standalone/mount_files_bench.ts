@@ -88,7 +88,7 @@ async function compareCpu(cluster: ProcessCluster): Promise<string> {
     const medianOf = (at: number) => rounds.map((round) => round[at]!).sort((a, b) => a - b)[ROUNDS >> 1]!;
     return [name, medianOf(0).toFixed(0), medianOf(1).toFixed(0), (medianOf(1) / medianOf(0)).toFixed(2)];
   });
-  return markdownTable(["Mount's CPU time, ms", "Without --files", "With --files", "Ratio"], rows, 1);
+  return markdownTable(["Mount's CPU time, ms", "Excluded files", "Replicated files", "Ratio"], rows, 1);
 }
 
 async function loggedBytes(cluster: ProcessCluster): Promise<number> {

@@ -85,7 +85,10 @@ export interface MountRequest extends MountReport, WithCredential {
   readonly holder: string;
   /** A missing database is created if `mayCreate` is set, and is otherwise an error. */
   readonly databases: readonly { readonly name: string; readonly mayCreate: boolean }[];
-  /** Set by a mount that replicates its whole directory. It must name exactly the request's databases. */
+  /**
+   * It must name exactly the request's databases.
+   * Remove after 0.14: only a mount of 0.13.0 without `--files` omits it, so it can then be required.
+   */
   readonly directory?: MountRecord | undefined;
   /** Whether `directory` may differ from the stored record, which stays unchanged until `recordMount`. */
   readonly changesRecord?: boolean | undefined;

@@ -33,7 +33,7 @@ Deno.test("a URL in the place of any argument is rejected with a pointer to --ur
 Deno.test("a path, and an argument of a mounted program, may contain a URL or a port", () => {
   assert.equal(options(LOAD, "load shop ./dump-10:30").file, "./dump-10:30");
   options(CERTS, "certs dir:1 node");
-  options(MOUNT, "mount data --replicate app.db=shop -- curl http://127.0.0.1:1");
+  options(MOUNT, "mount data --files shop -- curl http://127.0.0.1:1");
 });
 
 Deno.test("a surplus word never receives a request", async () => {

@@ -2,7 +2,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { acquireLease, type Lease, type StandbyOptions } from "../../core/mount/lease.ts";
-import type { MountRequest } from "../../core/service/mounts.ts";
+import type { MountRecord, MountRequest } from "../../core/service/mounts.ts";
 import type { MountContext, MountOptions } from "./mount_options.ts";
 import type { MountPlan } from "./mount_plan.ts";
 import { readProcFile } from "./system/descriptor.ts";
@@ -11,13 +11,14 @@ import { bootTimeMs } from "./system/libc.ts";
 /** With the host name, this stays within the cluster's limit for an owner's name. */
 const HOLDER_PATH_LENGTH_MAX = 180;
 
-/** What `--files` adds to a request. `isNew` is set if missing databases may be created. */
-type FilesRequest = Pick<MountRequest, "directory" | "changesRecord" | "position" | "setAside"> & {
+/** The part of a request that describes the ordinary files. `isNew` is set if missing databases may be created. */
+type FilesRequest = Pick<MountRequest, "changesRecord" | "position" | "setAside"> & {
+  readonly directory: MountRecord;
   readonly isNew: boolean;
 };
 
 interface Waiting extends Pick<StandbyOptions, "onWait"> {
-  files(): FilesRequest | undefined;
+  files(): FilesRequest;
 }
 
 /** Waits until this process owns all of the plan's databases. Returns undefined if a signal arrives first. */
@@ -31,18 +32,18 @@ export async function waitForLease(
   const key = crypto.randomUUID();
   const holder = (): string => holderName(plan.directory.path);
   const request = (): MountRequest => {
-    const { isNew, ...own }: FilesRequest = files() ?? { isNew: true };
+    const { isNew, ...own } = files();
     const databases = plan.files.map((file) => ({
       name: file.database,
       mayCreate: isNew && !plan.existed(file),
     }));
-    if (own.directory !== undefined) databases.push({ name: own.directory.database, mayCreate: isNew });
+    databases.push({ name: own.directory.database, mayCreate: isNew });
     return { key, holder: holder(), databases, ...own };
   };
   // A command cannot wait as a standby, but a lease that its own directory has left behind expires soon.
   let ownUntilMs: Milliseconds | undefined;
   const onRetry = (reason: NodeError): void | Promise<void> => {
-    const isOwn = files()?.changesRecord && ownerIn(reason.message) === holder();
+    const isOwn = files().changesRecord && ownerIn(reason.message) === holder();
     if (!isOwn || bootTimeMs() >= (ownUntilMs ??= bootTimeMs() + timeoutMs)) return onWait(reason);
   };
   try {
@@ -51,7 +52,7 @@ export async function waitForLease(
   } catch (cause) {
     if (!(cause instanceof NodeError) || cause.code !== "database_not_found") throw cause;
     const lost = `${cause.message}. It existed before, so check --url, or restore it.`;
-    if (files()?.isNew === false) {
+    if (!files().isNew) {
       throw new Error(`${lost} To start with an empty database, create it with walraft create`, { cause });
     }
     const recorded = plan.files.filter((file) => plan.existed(file)).map(({ placeholder }) =>

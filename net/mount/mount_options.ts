@@ -19,7 +19,7 @@ export interface MountOptions {
   /** The named databases. */
   readonly files: readonly ReplicatedFile[];
   /** Where `--files` stores the other files, and which of them stay local. */
-  readonly ordinaryFiles?: Pick<MountRecord, "database" | "excludes"> | undefined;
+  readonly ordinaryFiles: Pick<MountRecord, "database" | "excludes">;
   /** If it is empty, the mount runs until it receives a signal. */
   readonly command: readonly string[];
   readonly user?: UserOption | undefined;
@@ -32,8 +32,10 @@ export interface MountOptions {
   readonly timeoutMs: Milliseconds;
 }
 
-/** Without `ordinaryFiles`, a command uses the options of the directory's last mount. */
-export type LocalChangeOptions = Pick<MountOptions, "directory" | "files" | "ordinaryFiles" | "timeoutMs">;
+export interface LocalChangeOptions extends Pick<MountOptions, "directory" | "files" | "timeoutMs"> {
+  /** Without it, a command uses the options of the directory's last mount. */
+  readonly ordinaryFiles?: MountOptions["ordinaryFiles"] | undefined;
+}
 
 export interface MountContext {
   readonly cluster: Mounts;
@@ -48,8 +50,8 @@ export interface MountContext {
   readonly signal: AbortSignal;
 }
 
-/** Returns undefined for a mount without `--files`. */
-export function recordOf({ files, ordinaryFiles }: LocalChangeOptions): MountRecord | undefined {
-  return ordinaryFiles &&
-    { ...ordinaryFiles, named: files.map(({ name, database }) => ({ path: name, database })) };
+export function recordOf(
+  { files, ordinaryFiles }: Pick<MountOptions, "files" | "ordinaryFiles">,
+): MountRecord {
+  return { ...ordinaryFiles, named: files.map(({ name, database }) => ({ path: name, database })) };
 }

@@ -3,7 +3,7 @@ import { MountedDatabase } from "../../core/mount/mounted_database.ts";
 import { RemoteDatabase } from "../../core/mount/remote_database.ts";
 import type { Replica } from "./files/replicated_inode.ts";
 import type { MountContext } from "./mount_options.ts";
-import { nothingToImport, type PlannedFile } from "./mount_plan.ts";
+import type { PlannedFile } from "./mount_plan.ts";
 import { SharedMode } from "./shared_mode.ts";
 import { SpillFile } from "./system/spill_file.ts";
 
@@ -27,7 +27,7 @@ export async function openReplica(
 
 /** Afterward, the cluster has the database, and the directory has its placeholder. */
 export async function importIfPending(
-  { name, database, placeholder, pendingImport, expectsData }: PlannedFile,
+  { name, database, placeholder, pendingImport }: PlannedFile,
   remote: RemoteDatabase,
   { report, signal }: MountContext,
 ): Promise<void> {
@@ -41,6 +41,5 @@ export async function importIfPending(
         "Delete it once the application works and the cluster has a backup",
     );
   }
-  if (expectsData && remote.pageCount === 0) throw nothingToImport(placeholder, "is empty");
   placeholder.record();
 }

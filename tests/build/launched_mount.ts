@@ -30,7 +30,7 @@ export async function checkLaunchedMount(program: string, env: Readonly<Record<s
     Deno.readTextFileSync(`/proc/${pid}/environ`).split("\0").slice(0, -1).sort(),
     entries.sort(),
   );
-  match(mount.log, /^walraft mount: Warning: without --files.*\nwalraft mount: Mounted/);
+  match(mount.log, /^walraft mount: Mounted/);
   strictEqual(masksSignal(pid!, "SigBlk", "SigIgn"), false);
   mount.signal("SIGUSR1");
   await mount.logged(/got USR1/);

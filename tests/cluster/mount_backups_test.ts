@@ -13,6 +13,7 @@ import { ProcessCluster } from "./process_cluster.ts";
 const TOKEN = "the-token-of-the-administrator";
 const INSERT = "INSERT INTO t VALUES (1)";
 const COUNT = "SELECT count(*) AS count FROM t";
+const ACCESS = { path: "/data/data.db", mode: 0o640, uid: 1, gid: 2 };
 const RECORDED = /shop: it is recorded with the options/;
 
 async function start(...extra: string[]) {
@@ -114,12 +115,13 @@ Deno.test("a writing mount is backed up and rolled back at one log index, and a 
   await rejects(other.mountAlone(), RECORDED);
 });
 
-Deno.test("a restore from an archive keeps the record, and warns if the files are older", async () => {
+Deno.test("a restore from an archive keeps the record and the mode, and warns if the files are older", async () => {
   using directory = temporaryDirectory();
   const archive = `file://${directory.path}`;
   {
     await using lost = await start("--archive", archive, "--archive-every", "1s");
     const { shop } = await mountDirectory(lost.mounts);
+    await lost.mounts.accessMount(shop.owner, "shop", ACCESS, CALL_MS);
     await archived(lost.client, storeAt(archive));
     await shop.commit(INSERT);
     await archived(lost.client, storeAt(archive));
@@ -133,4 +135,6 @@ Deno.test("a restore from an archive keeps the record, and warns if the files ar
   ok(err.startsWith(`Warning: the files in files (${filesTime}) are older than shop (${shopTime}).`), err);
   equal(err.split("\n").length, 2);
   await rejects(node.mountAlone(), RECORDED);
+  const { shop } = await mountDirectory(node.mounts);
+  deepStrictEqual(await node.mounts.accessMount(shop.owner, "shop", undefined, CALL_MS), ACCESS);
 });

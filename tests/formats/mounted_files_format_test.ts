@@ -10,6 +10,7 @@ const MANIFEST = new URL("v13/manifest-1.json", import.meta.url);
 const HASHED = new URL("v14/mounted_files.json", import.meta.url);
 const JOURNALS = new URL("v16/mounted_journals.json", import.meta.url);
 const MARKS = new URL("v16/journal_marks.json", import.meta.url);
+const TOP_MODE = new URL("v18/mounted_top_mode.json", import.meta.url);
 const MANIFEST_PATH = ".walraft/manifest-1.json";
 
 async function writeSample({ unmounted: files }: DirectoryMachine) {
@@ -45,6 +46,17 @@ Deno.test("stock SQLite finds the rows of v13/mounted_files.sql in a backup of t
     } finally {
       Deno.removeSync(directory, { recursive: true });
     }
+  }));
+
+Deno.test("the directory's mode is stored as in v18/mounted_top_mode.json", () =>
+  withMachines(async (machine, fresh, { client }) => {
+    machine.disk.setAttributes("", { ...machine.disk.status("")!, mode: 0o40710 });
+    await machine.mount();
+    await machine.stop();
+    const { rows } = await client.database("files").query("PRAGMA user_version");
+    deepEqual({ ...rows[0] }, JSON.parse(Deno.readTextFileSync(TOP_MODE)));
+    await fresh.mount();
+    deepEqual(fresh.disk.status("")!.mode, 0o40710);
   }));
 
 Deno.test("a mount continues from v13/mounted_files.sql and v13/manifest-1.json", () =>

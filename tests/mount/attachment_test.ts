@@ -271,6 +271,19 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     strictEqual(await owner.stop(), 0, owner.log);
   },
 
+  async "a file that was open on the standby fails after the takeover, even if it is cached"(site) {
+    const owner = await site.own("a");
+    await script(owner.directory, "echo old > file; sync file");
+    const standby = site.start("b");
+    await standby.logged(/Waiting as a standby/);
+    using file = await Deno.open(`${standby.directory}/file`);
+    const read = () => file.seek(0, Deno.SeekMode.Start).then(() => file.read(new Uint8Array(3)));
+    strictEqual(await read(), 3);
+    await owner.stop();
+    await standby.logged(/Mounted/);
+    await rejects(read(), /Stale file handle/);
+  },
+
   async "a signal that kills a starting mount or a standby leaves the directory uncovered"(site) {
     // The shell prints 128 plus the number of a signal that kills its child.
     const launcher = ["sh", "-c", `sh -c 'echo "pid $$"; exec "$@"' sh "$@"; echo "status $?"`, "sh"];
@@ -294,6 +307,9 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     await standby.logged(/Waiting as a standby/);
     await kill(standby, "SIGUSR2", 140);
     strictEqual(await owner.stop("SIGHUP"), 0, owner.log);
+    const next = await site.own("b");
+    strictEqual(await next.stop("SIGUSR2"), 0, next.log);
+    ok(!await isCovered(next));
 
     const args = ["--", "sh", "-c", "trap 'exit 7' HUP; echo started; while :; do sleep 0.1; done"];
     const supervisor = await site.own("b", { args });

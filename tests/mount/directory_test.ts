@@ -46,12 +46,12 @@ function localFile(cluster: ProcessCluster, directory: string) {
 const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
   async "other files behave as on the local disk, and stay there"(cluster) {
     await using mount = await MountProcess.start(cluster, "other", { directory: "with space" });
-    match(mount.log, /experimental.*other files in it are not replicated/);
+    match(mount.log, /experimental/);
     strictEqual(
       await script(mount.directory, FILE_OPERATIONS),
       await script(cluster.directory, FILE_OPERATIONS),
     );
-    strictEqual(await script(mount.directory, "ls -p"), "app.db\nfiles/");
+    strictEqual(await script(mount.directory, "ls -p"), "files/");
     match(await failureOf(cluster, "other", { directory: "with space" }), /another walraft mount/);
     strictEqual(await mount.stop(), 0);
     strictEqual(await sqlite(`${mount.directory}/files/local.db`, "SELECT x FROM t"), "7");
@@ -95,7 +95,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     Deno.renameSync(file, `${file}-wal`);
     match(await failureOf(cluster, "main"), /app.db-wal belongs to a local database/);
     match(
-      await failureOf(cluster, "main", { args: ["--", "no-such-program"] }),
+      await failureOf(cluster, "fresh", { args: ["--", "no-such-program"] }),
       /Cannot run no-such-program/,
     );
     strictEqual((await cluster.nodes[0]!.execute("INSERT INTO t VALUES (1)")).status, 200);
@@ -113,28 +113,6 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await using _mount = await MountProcess.start(cluster, "corrupt", IMPORT);
     strictEqual(await sqlite(file, "SELECT count(*) FROM t"), "20");
   },
-  async "a database that no --replicate names causes one warning, at startup or when it is written"(cluster) {
-    const file = localFile(cluster, "misspelled");
-    await script(
-      `${cluster.directory}/misspelled`,
-      `echo text >app.db.txt; mkdir -p é/b; sqlite3 app.db 'CREATE TABLE t (x)'
-      for name in app.db3 é/read é/off é/wal; do cp app.db $name; done; sqlite3 é/wal 'PRAGMA journal_mode = wal'`,
-    );
-    await using mount = await MountProcess.start(cluster, "misspelled", IMPORT);
-    const warned = () => mount.log.match(/(?<=SQLite database )\S+/g)?.join(" ");
-    strictEqual(warned(), "app.db3");
-    await using open = new ShellConnection(`${mount.directory}/é/wal`);
-    await open.run("INSERT INTO t VALUES (1)");
-    await script(
-      mount.directory,
-      `sqlite3 é/read 'SELECT * FROM t'; echo more >>app.db.txt; echo text >text-wal; echo text >text-journal
-      for name in ${file} app.db3 é/b/new; do sqlite3 $name 'CREATE TABLE u (x); DROP TABLE u'; done
-      printf x | dd of=é/off bs=1 seek=5000 conv=notrunc; cp é/read copy
-      printf '\\331\\325\\5\\371\\40\\241\\143\\327' >encrypted-journal`,
-    );
-    await mount.logged(/database encrypted /);
-    strictEqual(warned(), "app.db3 é/wal é/b/new é/off copy encrypted");
-  },
   async "a database can be in a subdirectory, whose name is then fixed"(cluster) {
     const settings = { name: "state/é/app.db" };
     await using mount = await MountProcess.start(cluster, "nested", settings);
@@ -150,7 +128,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       "state:\napp.db\né/\n\nstate/é:\napp.db",
     );
     await mount.stop();
-    ok(!/Warning(?!: without --files)/.test(mount.log), mount.log);
+    ok(!/Warning/.test(mount.log), mount.log);
     await rejects(sqlite(mount.file, "SELECT x FROM t"), /unable to open/);
     await script(mount.directory, "mv state other; ln -s other/state state");
     match(await failureOf(cluster, "nested", settings), /nested\/state is a symbolic link/);
@@ -167,15 +145,16 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await sqlite(file, "CREATE TABLE t (x); INSERT INTO t VALUES (1)");
     const original = Deno.readFileSync(file);
     const early = { directory: "standby", args: ["--import", "--", "true"] };
-    match(await failureOf(cluster, "again", early), /no file to import, and again does not exist/);
+    match(await failureOf(cluster, "again", early), /no file to import, and again-files does not exist/);
     const rejected = new MountProcess(cluster, "again", { ...IMPORT, isFaulty: true });
     rejected.fault = "reject";
     strictEqual(await rejected.ended, 1);
-    match(await failureOf(cluster, "again", { ...IMPORT, directory: "standby" }), /Finish the import/);
+    match(await failureOf(cluster, "again", { ...IMPORT, directory: "standby" }), /finish the import/);
     await using killed = new MountProcess(cluster, "again", { ...IMPORT, isFaulty: true });
     killed.fault = "hold";
     await eventually("the upload arrives", async () => await killed.stored("SELECT x FROM t") === "1");
     await killed.stop("SIGKILL");
+    await script("/", `fusermount3 -uz ${killed.directory}`);
     await sqlite(file, "UPDATE t SET x = 2");
     match(await failureOf(cluster, "again", IMPORT), /cluster already has/);
     Deno.writeFileSync(file, original);
@@ -228,7 +207,7 @@ Deno.test("mount: the directory and the command", { ignore }, async (t) => {
         launcher: launch(`${volume}; fallocate -l 8k volumes/small/f`),
       };
       match(await failureOf(cluster, "full", full), /placeholder.*No space left on device; free some space/);
-      const args = ["--", "stat", "-fc", "blocks=%b", "volumes/small", "volumes/small/app.db"];
+      const args = ["--", "sh", "-c", "cd volumes/small; touch app.db; stat -fc blocks=%b . app.db"];
       const mount = new MountProcess(cluster, "volumes", {
         name: "small/app.db",
         launcher: launch(volume),
@@ -248,6 +227,7 @@ Deno.test("mount: the directory and the command", { ignore }, async (t) => {
       await rejects(script(closed.directory, `${other} cat app.db`), /Permission denied/);
       await closed.stop();
       await using open = await MountProcess.start(cluster, "shared", { args: ["--allow-other"] });
+      await script(open.directory, "touch app.db");
       const write = `${other} sqlite3 app.db 'PRAGMA journal_mode = wal; CREATE TABLE t (x)'`;
       await rejects(script(open.directory, write), /readonly/);
       strictEqual(

@@ -7,6 +7,8 @@ import { LeaseExpired } from "../../core/mount/lease.ts";
 import type { Mounts } from "../../core/service/mounts.ts";
 import { parseCommandLine } from "../../net/cli/arguments.ts";
 import type { ConnectionOptions } from "../../net/cli/connection/client_command.ts";
+import { queriesOf } from "../../net/cli/mount/start_mount.ts";
+import { connect } from "../../net/client/mod.ts";
 import { connectMounts } from "../../net/mount/connection/mount_connection.ts";
 import type { MountOptions } from "../../net/mount/mount_options.ts";
 import { runMount } from "../../net/mount/run_mount.ts";
@@ -24,11 +26,13 @@ const real = connectMounts(options);
 const cluster: Mounts = {
   ...real,
   async commitMount(part, timeoutMs) {
-    const current = part.isLast ? fault() : "";
+    const hasFaults = part.isLast &&
+      (options.files.length === 0 || part.database !== options.ordinaryFiles.database);
+    const current = hasFaults ? fault() : "";
     if (current === "reject") throw new NodeError("bad_request", "injected rejection");
     const version = current === "lose request" ? 0 : await real.commitMount(part, timeoutMs);
     if (current === "hold") console.error("Holding a response");
-    while (part.isLast && fault() === "hold") await new Promise((resolve) => setTimeout(resolve, 10));
+    while (hasFaults && fault() === "hold") await new Promise((resolve) => setTimeout(resolve, 10));
     if (!current.startsWith("lose")) return version;
     Deno.writeTextFileSync(path, "");
     throw new NodeError("commit_unknown", "injected loss");
@@ -48,10 +52,7 @@ const stopped = new AbortController();
 Deno.addSignalListener("SIGTERM", () => stopped.abort("SIGTERM"));
 const context = {
   cluster,
-  queries: {
-    pageCountOf: () => Promise.resolve(undefined),
-    query: () => Promise.reject(new Error("This mount has no --files")),
-  },
+  queries: queriesOf(connect(options.urls, { ...options.token && { token: options.token } }), stopped.signal),
   report: console.error,
   signal: stopped.signal,
 };

@@ -3,7 +3,6 @@ import { deepStrictEqual, fail, match, ok, rejects, strictEqual, throws } from "
 import { dirname } from "node:path";
 import { AssertionError } from "../../core/base/assert.ts";
 import { MemoryMounts } from "../support/memory_mounts.ts";
-import { within } from "../support/waits.ts";
 import { script, ShellConnection, sqlite } from "./connections.ts";
 import { lacksFuse } from "./mount_process.ts";
 
@@ -197,50 +196,23 @@ test(
 );
 
 test(
-  "a checkpoint through a single-file volume ends the lease",
+  "a single-file volume can read, but not write",
   "wal",
   async ({ directory, file, database, log, outside }) => {
     await sqlite(file, INSERT);
     const volume = `${outside}/a é.db`;
-    await script(
-      directory,
-      `touch '${volume}'; unshare --mount sh -ec "mount --bind app.db '${volume}'; cksum '${volume}'; sqlite3 '${volume}' '${INSERT}'"`,
-    );
-    ok(log[0]!.includes(`single-file volume ${volume}.`), log[0]);
-    throws(() => database.remote.lease.check(), /They are in \S+\/a é.db-wal,/);
+    const inVolume = (sql: string) =>
+      script(
+        directory,
+        `touch '${volume}'; unshare --mount sh -ec "mount --bind app.db '${volume}'; sqlite3 '${volume}' '${sql}'"`,
+      );
+    await rejects(inVolume(INSERT), /readonly database/);
+    ok(log[0]!.includes(`single-file volume ${volume},`), log[0]);
+    strictEqual(await inVolume(COUNT), await sqlite(file, COUNT));
+    database.remote.lease.check();
   },
   true,
 );
-
-for (const ending of ["stays open", "is killed"]) {
-  test(
-    `a commit through a single-file volume ends the lease if its connection ${ending}, but a rollback does not`,
-    "wal",
-    async ({ directory, database, outside }) => {
-      const { lease } = database.remote;
-      const volume = `${outside}/app.db`;
-      const run = (sql: string, then: string) => {
-        Deno.writeTextFileSync(`${outside}/sql`, `${sql};\n.system ${then}\n.system kill -9 $PPID\n`);
-        const commands = `mount --bind app.db ${volume}; sqlite3 ${volume} <${outside}/sql || true`;
-        return script(directory, `touch ${volume}; unshare --mount sh -ec '${commands}'`);
-      };
-      await run("PRAGMA cache_size = 1; BEGIN; CREATE TABLE u AS SELECT zeroblob(99999); ROLLBACK", "true");
-      ok(Deno.statSync(`${volume}-wal`).size > 32);
-      // This request follows the release of the killed process's descriptor.
-      await script(directory, "ls");
-      lease.check();
-      const waiting = `timeout 50 sh -c 'until test -e ${outside}/done; do sleep 0.05; done'`;
-      Deno.writeTextFileSync(`${outside}/wait`, waiting);
-      const writing = run(INSERT, ending === "is killed" ? "true" : `sh ${outside}/wait`);
-      const reason = await within(lease.ended, "the end of the lease").finally(() => {
-        Deno.writeTextFileSync(`${outside}/done`, "");
-        return writing;
-      });
-      ok(reason.message.includes(`They are in ${volume}-wal,`), reason.message);
-    },
-    true,
-  );
-}
 
 Deno.test("volumesIn() ignores other file systems, whole directories, and a file whose WAL is mounted too", {
   ignore,
@@ -249,6 +221,7 @@ Deno.test("volumesIn() ignores other file systems, whole directories, and a file
   const mounts = [["/", "/a"], ["/x.db", "/b/x.db"], ["/x.db", "/c/x.db"], ["/x.db-wal", "/c/x.db-wal"]]
     .map(([root, point]) => `9 1 0:9 ${root} ${point} rw - fuse.walraft walraft rw\n`).join("");
   deepStrictEqual(volumesIn(`${mounts}9 1 0:9 /x.db /d/x.db rw - ext4 disk rw\n`, "x.db"), ["/b/x.db"]);
+  deepStrictEqual(volumesIn(mounts, "x.db", "0:8"), []);
 });
 
 Deno.test(

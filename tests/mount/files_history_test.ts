@@ -81,8 +81,4 @@ Deno.test("a mount's history can be restored and erased, and it can stop using -
       /^\d+$/,
     );
   }
-  await run("drop", "shop-files");
-  await run("unmark", "shop");
-  await using alone = await MountProcess.start(cluster, "shop", { directory: "b" });
-  equal(await script(alone.directory, "cat new"), "kept");
 });

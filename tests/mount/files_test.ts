@@ -104,24 +104,21 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await rejects(walraft(cluster, "files", "upload", "old-b"), /Cannot upload old-b: it is mounted/);
   },
 
-  async "an existing mount adds its files only with the command, and then needs --files"(cluster) {
-    await using plain = await MountProcess.start(cluster, "plain");
-    match(plain.log, /keys, accounts and uploads .* will not survive/);
-    await sqlite(plain.file, "CREATE TABLE t (x)");
-    await script(plain.directory, "echo 1 > key");
-    await plain.stop();
-    await using early = mount(cluster, "plain", "plain-b", "--import");
-    strictEqual(await early.ended, 1);
-    match(early.log, /plain has data, but plain-files has no files yet.*walraft files upload/);
-
-    const options = ["--replicate=app.db=plain", "--files=plain-files"];
-    match(await walraft(cluster, "files", "upload", "plain", ...options), /Uploaded the first copy/);
-    await using forgetful = new MountProcess(cluster, "plain", { directory: "plain-c" });
-    strictEqual(await forgetful.ended, 1);
-    match(forgetful.log, /plain-files/);
-    await using successor = mount(cluster, "plain", "plain-b");
-    await successor.logged(/Mounted/);
-    strictEqual(await script(successor.directory, "cat key"), "1");
+  async "the directory's mode reaches every machine, and widens only one that the mount created"(cluster) {
+    const modeOf = (name: string) => script(cluster.directory, `stat -c %a ${name}`);
+    await script(cluster.directory, "mkdir -m 750 private; mkdir -m 705 private-c");
+    await using owner = mount(cluster, "private", "private");
+    await owner.logged(/Mounted/);
+    await using created = mount(cluster, "private", "private-b");
+    await created.logged(/Waiting as a standby/);
+    strictEqual(await modeOf("private-b"), "750");
+    await script(owner.directory, "chmod 711 .");
+    await eventually("the standby follows", async () => await modeOf("private-b") === "711");
+    await created.stop();
+    await owner.stop();
+    await using existing = mount(cluster, "private", "private-c");
+    await existing.logged(/Mounted/);
+    strictEqual(await modeOf("private-c"), "701");
   },
 
   async "at a quota, writes and commits fail until files are deleted"(cluster) {

@@ -45,6 +45,13 @@ export interface MountSettings {
   readonly launcher?: readonly string[];
 }
 
+/** Unless a test passes its own `--files`, a mount with a named database keeps all other files local. */
+function directoryOptions(database: string, name: string, { isFilesOnly, args = [] }: MountSettings) {
+  if (isFilesOnly) return [`--files=${database}`];
+  const hasFiles = args.some((arg) => arg.startsWith("--files"));
+  return [`--replicate=${name}=${database}`, ...hasFiles ? [] : [`--files=${database}-files`, "--exclude=*"]];
+}
+
 /** A mount that replicates one file. */
 export class MountProcess {
   readonly directory: string;
@@ -75,7 +82,7 @@ export class MountProcess {
         ...leading,
         "mount",
         this.directory,
-        settings.isFilesOnly ? `--files=${database}` : `--replicate=${name}=${database}`,
+        ...directoryOptions(database, name, settings),
         `--url=${urls}`,
         ...settings.args ?? [],
       ],

@@ -1,5 +1,5 @@
 /** Programs that bypass SQLite's locks, its journal or the mount's directory. */
-import { doesNotMatch, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { doesNotMatch, rejects, strictEqual } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { isMissing } from "../support/installed_program.ts";
 import { insertRows, NativeConnection, script, ShellConnection, sqlite } from "./connections.ts";
@@ -159,41 +159,28 @@ function withVolume(mount: MountProcess, text: string) {
 const INSERT_IN_VOLUME = 'sqlite3 volume/app.db "INSERT INTO t VALUES (1, 1)"';
 const needsRoot = { ignore: ignore || Deno.uid() !== 0 };
 
-Deno.test(
-  "mount: a single-file volume can read, and its commits fail or stop the mount",
-  needsRoot,
-  async () => {
-    await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
-    await using mount = await MountProcess.start(cluster, "main");
+Deno.test("mount: a single-file volume can read, but not write", needsRoot, async () => {
+  await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);
+  for (const isFilesOnly of [false, true]) {
+    await using mount = await MountProcess.start(cluster, isFilesOnly ? "unnamed" : "named", { isFilesOnly });
+    await script(mount.directory, "touch app.db; echo 1 > config");
+    await rejects(withVolume(mount, 'sqlite3 volume/app.db "CREATE TABLE t (x)"'), /readonly|I\/O error/);
+    await mount.logged(/Cannot open app.db for writing: .* single-file volume \S+\/volume\/app.db,/);
     await sqlite(mount.file, `CREATE TABLE t (x, pad); ${insertRows(3)}`);
-    doesNotMatch(mount.log, /single-file volume/);
-    await rejects(withVolume(mount, INSERT_IN_VOLUME), /I\/O error/);
-    await mount.logged(
-      /Warning: a process can reach app.db through the single-file volume \S+\/volume\/app.db\./,
-    );
-    await sqlite(mount.file, "PRAGMA journal_mode = wal");
-    const readers = [
-      `sqlite3 volume/app.db "BEGIN; DELETE FROM t; ROLLBACK; VACUUM INTO 'a.db'" ".backup b.db"`,
-      `sqlite3 volume/app.db "PRAGMA locking_mode = exclusive; ${COUNT}" | tail -n 1`,
-      `sqlite3 file:volume/app.db?immutable=1 "${COUNT}"`,
-      `cp volume/app.db c.db; for copy in a b c; do sqlite3 $copy.db "${COUNT}"; done`,
-      INSERT_IN_VOLUME.replace("volume/app.db", mount.file),
-    ];
-    strictEqual(await withVolume(mount, readers.join("\n")), "3\n3\n3\n3\n3");
-    await requireRows(mount, COUNT, "4");
-
-    await using other = new ShellConnection(mount.file);
-    await other.run(COUNT);
-    await withVolume(mount, `${INSERT_IN_VOLUME} "PRAGMA wal_checkpoint" || true`);
-    await mount.logged(/the mount stops. They are in \S+\/volume\/app.db-wal,/);
-    notStrictEqual(await mount.ended, 0);
-    Deno.writeFileSync(`${cluster.directory}/volume/app.db`, await cluster.nodes[0]!.backup());
-    strictEqual(
-      await sqlite(`${cluster.directory}/volume/app.db`, `PRAGMA integrity_check; ${COUNT}`),
-      "ok\n5",
-    );
-  },
-);
+    for (const journal of ["delete", "wal"]) {
+      await sqlite(mount.file, `PRAGMA journal_mode = ${journal}`);
+      await rejects(withVolume(mount, INSERT_IN_VOLUME), /readonly database/);
+      const others = [
+        `sqlite3 volume/app.db "VACUUM INTO 'volume/a.db'" ".backup volume/b.db"`,
+        `cp volume/app.db volume/c.db; for copy in a b c; do sqlite3 volume/$copy.db "${COUNT}"; done`,
+        `touch volume/config; mount --bind ${mount.directory}/config volume/config; echo 2 1<>volume/config`,
+      ];
+      strictEqual(await withVolume(mount, others.join("\n")), "3\n3\n3");
+    }
+    strictEqual(await sqlite(mount.file, `INSERT INTO t VALUES (1, 1); ${COUNT}`), "4");
+    strictEqual(await mount.stop(), 0, mount.log);
+  }
+});
 
 Deno.test("mount: the checks work for processes that the mount cannot see", needsRoot, async () => {
   await using cluster = await ProcessCluster.start(1, ["--exit-with-parent"]);

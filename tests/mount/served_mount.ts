@@ -21,10 +21,11 @@ export async function serve(cluster: MemoryMounts) {
   const access = Descriptor.open(`${parent}/access`, Open.RDONLY);
   const database = await cluster.open(64);
   const log: string[] = [];
-  const replica = { name: "state/app.db", database, access, report: (line: string) => void log.push(line) };
+  const report = (line: string): void => void log.push(line);
+  const replica = { name: "state/app.db", database, access, report };
   const channel = new Channel(attach(root, false));
-  const names = new Namespace(covered, [replica], channel, { onWrite() {}, hasFiles: false });
-  const files = new FileSystem(names, channel, new GuardedOperations(undefined, names, () => {}));
+  const names = new Namespace(covered, [replica], channel);
+  const files = new FileSystem(names, channel, new GuardedOperations(undefined, names, report));
   const served = channel.serve((request) => files.handle(request));
   // Disposal reports the failure.
   served.catch(() => {});

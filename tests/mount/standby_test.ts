@@ -1,6 +1,5 @@
 /** Changes to a mount's directory and token while it waits or runs. */
 import { match, ok, strictEqual } from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { script, sqlite } from "./connections.ts";
 import { lacksFuse, MOUNT_LAUNCHER, MountProcess, type MountSettings } from "./mount_process.ts";
@@ -15,48 +14,23 @@ async function startStandby(cluster: ProcessCluster, database: string, settings:
   return standby;
 }
 
-function hasPlaceholder({ file, database }: MountProcess) {
-  return eventually(
-    "the placeholder exists",
-    () => Promise.resolve(existsSync(`${file}/walraft-mount-1.${database}.txt`)),
-  );
-}
-
 const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
   async "a standby reports each problem when it appears, and sets aside a copied WAL"(cluster) {
     await using owner = await MountProcess.start(cluster, "copy", { env });
-    await script(cluster.directory, "mkdir late; sqlite3 late/app.db 'CREATE TABLE u (x)'");
-    await using late = await startStandby(cluster, "copy", { directory: "late", args: ["--import"] });
     await sqlite(owner.file, "CREATE TABLE t AS SELECT 7 AS x");
-    await late.logged(/standby.*Not ready to take over\. Cannot import .*cluster already has/s);
-    strictEqual(await late.stop(), 0);
-
-    const program = `${cluster.directory}/program`;
     await script(cluster.directory, "ln -s /bin/true program");
-    await using broken = await startStandby(cluster, "copy", { directory: "broken", args: ["--", program] });
-    const problems = [
-      ["mv broken away", /broken: No such file or directory/, "test ! -e broken; mv away broken"],
-      ["mv program away", /Cannot run .*program/, "mv away program"],
-      ["touch broken/app.db/file", /neither a database nor/, "rm broken/app.db/file"],
-    ] as const;
-    for (const [change, problem, fix] of problems) {
-      await script(cluster.directory, change);
-      await broken.logged(new RegExp(`Not ready to take over\\. .*${problem.source}`));
-      await script(cluster.directory, fix);
-      await broken.logged(new RegExp(`${problem.source}.*Ready to take over`, "s"));
-    }
-    await script(broken.directory, "sqlite3 new 'CREATE TABLE u (x)'; mv app.db old; mv new app.db");
-    await broken.logged(/Not ready to take over\. .*it is a local database/);
-    await owner.stop();
-    strictEqual(await broken.ended, 1);
-    strictEqual(broken.log.match(/Not ready.*it is a local database/g)?.length, 1);
+    const args = ["--", `${cluster.directory}/program`];
+    await using broken = await startStandby(cluster, "copy", { directory: "copied", args });
+    await script(cluster.directory, "mv program away");
+    await broken.logged(/Not ready to take over\. Cannot run .*program/);
+    await script(cluster.directory, "mv away program");
+    await broken.logged(/Cannot run .*Ready to take over/s);
+    strictEqual(await broken.stop(), 0);
 
-    await using again = await MountProcess.start(cluster, "copy", { env });
+    await script(broken.directory, "echo wal >app.db-wal; echo journal >app.db-journal");
     await using standby = await startStandby(cluster, "copy", { directory: "copied" });
-    await script(standby.directory, "echo wal >new; mv new app.db-wal");
-    await standby.logged(/Moved .*app.db-wal to .*app.db-wal.stray/);
-    await script(standby.directory, "echo journal >app.db-journal");
-    await again.stop();
+    match(standby.log, /Moved .*app.db-wal to .*app.db-wal.stray/);
+    await owner.stop();
     await standby.logged(/Mounted/);
     strictEqual(await sqlite(standby.file, "SELECT x FROM t"), "7");
     strictEqual(await script(standby.directory, "cat *.stray"), "journal\nwal");
@@ -99,24 +73,20 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     );
   },
   async "a standby serves the directory that its path names at the takeover"(cluster) {
-    await script(cluster.directory, "mkdir one two three; for d in one two three; do echo $d >$d/key; done");
+    await script(cluster.directory, "mkdir one two; for d in one two; do echo $d >$d/key; done");
     await script(cluster.directory, "ln -s one current");
     await using owner = await MountProcess.start(cluster, "replaced", { env });
-    const write = "echo key=$(cat key); sqlite3 app.db 'CREATE TABLE t (x)'; touch upload";
+    const write = "cd current; echo key=$(cat key); sqlite3 app.db 'CREATE TABLE t (x)'; touch upload";
     const settings = {
       directory: "current",
-      cwd: `${cluster.directory}/two`,
+      cwd: cluster.directory,
       args: ["--", "sh", "-ec", write],
     };
     await using standby = await startStandby(cluster, "replaced", settings);
     await script(cluster.directory, "ln -s two next; mv -T next current");
-    await hasPlaceholder(standby);
-    standby.signal("SIGSTOP");
-    await script(cluster.directory, "mv two old; mv three two");
     await owner.stop();
-    standby.signal("SIGCONT");
     strictEqual(await standby.ended, 0, standby.log);
-    match(standby.log, /directory was replaced.*key=three/s);
+    match(standby.log, /directory was replaced.*key=two/s);
     strictEqual(await script(cluster.directory, "ls -p two"), "app.db/\nkey\nupload");
     strictEqual(await standby.stored("SELECT name FROM sqlite_schema"), "t");
   },
@@ -124,7 +94,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     const node = cluster.nodes[0]!;
     const path = `${cluster.directory}/tokens/token`;
     const renew = async (): Promise<string> => {
-      const grants = [{ database: "tokens", right: "schema" }];
+      const grants = [{ database: "tokens*", right: "schema" }];
       const { body } = await node.request("POST", "/v1/tokens", { grants });
       await script(
         cluster.directory,
@@ -141,9 +111,6 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     const second = await renew();
     await revoke(first);
     await sqlite(owner.file, "CREATE TABLE t AS SELECT 7 AS x");
-    // A new placeholder needs a request of another kind.
-    await script(cluster.directory, "mkdir next; mv renewed former; mv next renewed");
-    await hasPlaceholder(standby);
     strictEqual(await owner.stop(), 0);
     await standby.logged(/Mounted/);
     strictEqual(await sqlite(standby.file, "SELECT x FROM t"), "7");

@@ -3,7 +3,7 @@ import type { FileAccess } from "../../service/mounts.ts";
 import type { Statement } from "../../sql/values.ts";
 
 /** The table name includes the format version. */
-const ACCESS_TABLE = "mount_access_1";
+export const ACCESS_TABLE = "mount_access_1";
 const CREATE = `CREATE TABLE IF NOT EXISTS ${ACCESS_TABLE} (database TEXT PRIMARY KEY, access TEXT NOT NULL)
   STRICT, WITHOUT ROWID`;
 

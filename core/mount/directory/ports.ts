@@ -53,6 +53,8 @@ export interface LocalStatus extends Attributes {
 export interface LocalDirectory {
   /** Its absolute path. */
   readonly path: Path;
+  /** Whether this process created it, so that no operator has chosen its mode. */
+  readonly isNew?: boolean;
   /** Whether this process can give files to other users. */
   readonly keepsOwners: boolean;
   /** It changes whenever the machine starts, which is when unsynced writes may have been lost. */

@@ -16,6 +16,7 @@ export const CHUNK_BITS = 28;
  *   too many. See `chunk_changes.ts`.
  * - `writers` has a random ID and the options of each mount that has written.
  * - `garbage` lists the inodes that have chunks but no path.
+ * - `PRAGMA user_version` is the mode of the directory itself. See `top_mode.ts`.
  */
 export const SCHEMA = [
   "CREATE TABLE directory (format INT, is_complete INT)",
@@ -31,7 +32,7 @@ export const SCHEMA = [
 /** A path relative to the directory, with one character per byte, because names need not be valid UTF-8. */
 export type Path = string;
 
-/** The directory itself. It has no row, because its owner and mode belong to each machine. */
+/** The directory itself. It has no row, because its owner belongs to each machine. */
 export const TOP: Path = "";
 
 export const FileType = { file: 0o100000, directory: 0o40000, symlink: 0o120000 } as const;

@@ -7,6 +7,7 @@
 import { REVOKED_TABLE } from "../../../core/base/tables/revoked_tokens.ts";
 import { TOKEN_COLUMNS, type TokenRow } from "../../../core/base/tables/token_table.ts";
 import { HOLDS_TABLE, IS_CONSUMER } from "../../../core/group/holds/hold_table.ts";
+import { ACCESS_TABLE } from "../../../core/group/mounts/access_table.ts";
 import { RECORD_TABLE } from "../../../core/group/mounts/record_table.ts";
 import type { QuotaRow } from "../../../core/service/quota_table.ts";
 import { MOVED_PLAN } from "../../../core/service/request_keys.ts";
@@ -34,6 +35,7 @@ export const REPLACED: Readonly<Record<string, Part>> = {
     added: { position: "1", updated_ms: "unixepoch() * 1000" },
   },
   [RECORD_TABLE]: { where: "database = ?1", columns: "database, record" },
+  [ACCESS_TABLE]: { where: "database = ?1", columns: "database, access" },
   request_keys_1: {
     where: "database = ?1",
     columns: "database, key, request, created_ms, plan, response",

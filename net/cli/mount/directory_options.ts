@@ -1,7 +1,7 @@
 /** The options that say where a directory's data is stored. `mount` and two `files` commands share them. */
 import { patternProblem, PRIVATE } from "../../../core/mount/directory/exclusions.ts";
 import { UsageError } from "../../common/usage_error.ts";
-import type { MountOptions, ReplicatedFile } from "../../mount/mount_options.ts";
+import type { LocalChangeOptions, ReplicatedFile } from "../../mount/mount_options.ts";
 import type { OptionSpec } from "../../options/option_spec.ts";
 
 export const DIRECTORY_OPTIONS = [
@@ -17,7 +17,7 @@ export const DIRECTORY_OPTIONS = [
     kind: "texts",
     name: "exclude",
     value: "PATTERN",
-    help: "with --files, keep matching files local, as in .gitignore: '*.tmp' or /cache; can be repeated",
+    help: "keep matching files local, as in .gitignore: '*.tmp' or /cache; can be repeated",
   },
 ] as const satisfies readonly OptionSpec[];
 
@@ -30,15 +30,10 @@ interface Given {
 
 export function readDirectoryOptions(
   given: Given,
-): Pick<MountOptions, "directory" | "files" | "ordinaryFiles"> {
+): Omit<LocalChangeOptions, "timeoutMs"> {
   const { directory, files: database, exclude } = given;
   const files = readFiles(directory, given.replicate);
-  if (database === undefined) {
-    if (exclude.length > 0) {
-      throw new UsageError("Cannot use --exclude without --files; add --files DATABASE");
-    }
-    return { directory, files };
-  }
+  if (database === undefined) return { directory, files };
   for (const file of files) {
     if (file.database === database) {
       throw new UsageError(

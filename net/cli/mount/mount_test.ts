@@ -10,7 +10,7 @@ function parse(line: string) {
 
 Deno.test("mount: leaves everything after -- to the command", () => {
   const { directory, files, command, imports } = parse(
-    "a:1 --replicate a=b.db=x --replicate c=y -- app --import :1 b:2 -- -h",
+    "a:1 --files f --replicate a=b.db=x --replicate c=y -- app --import :1 b:2 -- -h",
   );
   deepStrictEqual(files, [{ name: "a=b.db", database: "x" }, { name: "c", database: "y" }]);
   deepStrictEqual([directory, imports, command.join(" ")], ["a:1", false, "app --import :1 b:2 -- -h"]);
@@ -21,7 +21,7 @@ Deno.test("mount: accepts paths, and an asterisk in the name of an existing file
   try {
     Deno.mkdirSync(`${directory}/a*`);
     const { files } = parse(
-      `${directory} --replicate a*=w --replicate a=x --replicate ab/c=y --replicate b/c?=z`,
+      `${directory} --files f --replicate a*=w --replicate a=x --replicate ab/c=y --replicate b/c?=z`,
     );
     deepStrictEqual(files.map(({ name }) => name), ["a*", "a", "ab/c", "b/c?"]);
   } finally {
@@ -31,7 +31,9 @@ Deno.test("mount: accepts paths, and an asterisk in the name of an existing file
 
 Deno.test("mount: rejects a command line whose meaning is unclear", () => {
   const cases = {
-    "dir": /Name a file to replicate/,
+    "dir": /Cannot mount without --files/,
+    "dir --replicate a.db=a --replicate b.db=a-files":
+      /--database 'a,a-files,a-files2'.*upload dir --replicate a.db=a --replicate b.db=a-files --files a-files2\n.*set-aside.*--exclude '\*'$/s,
     "dir --replicate a.db": /must be NAME=DATABASE/,
     "dir --replicate /dir/a.db=a": /relative path inside the directory/,
     "dir --replicate a/../../b=a": /relative path inside the directory/,

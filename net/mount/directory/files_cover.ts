@@ -4,7 +4,7 @@ import type { MountDirectory } from "../mount_directory.ts";
 import type { MountContext } from "../mount_options.ts";
 import { EarlyConnections } from "./early_connections.ts";
 
-/** Keeps every program from the plain directory of a mount with `--files`, including those that have its files open. */
+/** Keeps every program from the plain directory, including those that have its files open. */
 export class FilesCover implements AsyncDisposable {
   readonly #attachment: Attachment;
   readonly #record: MountRecord;

@@ -166,7 +166,8 @@ function withDirectory(
     using _lock = directory.descriptor;
     using disk = new LocalDisk(directory);
     requireSameUser(disk);
-    const record = recordOf(given) ?? lastRecordOf(disk);
+    const { files, ordinaryFiles } = given;
+    const record = ordinaryFiles === undefined ? lastRecordOf(disk) : recordOf({ files, ordinaryFiles });
     if (record === undefined) {
       throw new DirectoryError(
         "it was never mounted with --files; pass the mount's --replicate, --files and --exclude",
@@ -191,7 +192,7 @@ function withDirectory(
 
 function claimUnmounted(given: string): MountDirectory {
   try {
-    return claimDirectory(given, { mayCreate: false });
+    return claimDirectory(given);
   } catch (cause) {
     const reason = messageOf(cause).replace(/^Cannot mount .*?: /, "");
     const isMounted = reason.startsWith("another walraft mount");

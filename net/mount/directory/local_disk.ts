@@ -31,9 +31,11 @@ export class LocalDisk implements LocalDirectory, Disposable {
   readonly path: Path;
   readonly keepsOwners: boolean = libc.geteuid() === 0;
   readonly bootId: string = readProcFile("/proc/sys/kernel/random/boot_id").trim();
+  readonly isNew: boolean;
   readonly #root: Descriptor;
 
-  constructor({ path, descriptor }: MountDirectory) {
+  constructor({ path, descriptor, isNew = false }: MountDirectory) {
+    this.isNew = isNew;
     this.path = toRaw(path);
     this.#root = descriptor.child(".", Open.RDONLY | Open.DIRECTORY);
   }

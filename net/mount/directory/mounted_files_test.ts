@@ -45,7 +45,7 @@ function withSite(test: (owner: DirectoryMachine, site: Site) => Promise<void>) 
       timeoutMs: 5_000,
     });
     const start = async () => {
-      const directory = claimDirectory(path, { mayCreate: false });
+      const directory = claimDirectory(path);
       using _lock = directory.descriptor;
       const plan = new MountPlan(directory, optionsOf(), context);
       await retireNamedCopies(directory, owner.record, optionsOf(), context);
@@ -122,7 +122,7 @@ Deno.test(
       await start();
       const { claimDirectory } = await import("../mount_directory.ts");
       {
-        using _lock = claimDirectory(path, { mayCreate: false }).descriptor;
+        using _lock = claimDirectory(path).descriptor;
         await rejects(setAside(), /it is mounted\. The owner replicates any change/);
       }
       await rejects(setAside({ directory: `${path}/missing` }), /missing: No such file/);

@@ -6,13 +6,14 @@ import { RESERVED_LOCK, SHARED_LOCK } from "../../../core/mount/database_locks.t
 import { overlaps, type RangeLock } from "../../../core/mount/range_locks.ts";
 import { OPEN_LOCK, WRITE_LOCK } from "../../../core/mount/sqlite_format/wal_index_format.ts";
 import { localStatusOf } from "../directory/local_disk.ts";
-import { Errno, fromRaw, SystemError } from "../system/libc.ts";
+import { Errno, SystemError, toRaw } from "../system/libc.ts";
 import { ForeignConnections } from "./foreign_connections.ts";
 import type { Inode, OpenFile } from "./inode.ts";
 import { type Link, LocalInode, rawPathOf } from "./local_inode.ts";
 import type { Namespace } from "./namespace.ts";
+import { ReplicatedInode } from "./replicated_inode.ts";
 import { isCallOf } from "./request_origin.ts";
-import { unnamedVolumeWarning } from "./single_file_volumes.ts";
+import { SingleFileVolumes } from "./single_file_volumes.ts";
 
 const FALLOC_KEEP_SIZE = 1;
 const RENAME_EXCHANGE = 2;
@@ -29,7 +30,7 @@ const ERRNO: Readonly<Record<RejectionReason, number>> = {
 };
 
 /**
- * Passes the operations on ordinary files through the guard of `--files`. Without a guard, and for a named
+ * Passes the operations on ordinary files through the guard of `--files`. Between roles, and for a named
  * database's files, each method only calls `work`.
  */
 export class GuardedOperations {
@@ -38,16 +39,17 @@ export class GuardedOperations {
   readonly #report: (message: string) => void;
   readonly #foreign: ForeignConnections;
   readonly #synced = new WeakSet<OpenFile>();
-  readonly #checkedForVolume = new WeakSet<OpenFile>();
+  readonly #volumes: SingleFileVolumes;
 
   constructor(
     guard: ChangeGuard | undefined,
-    names: Pick<Namespace, "isReplicated" | "mapped">,
+    names: Pick<Namespace, "isReplicated" | "mapped" | "root">,
     report: (message: string) => void,
   ) {
     this.#guard = guard;
     this.#names = names;
     this.#report = report;
+    this.#volumes = new SingleFileVolumes(names.root, report);
     this.#foreign = new ForeignConnections(report);
   }
 
@@ -134,14 +136,18 @@ export class GuardedOperations {
     }
   }
 
-  /** Call for each lock. A connection's first one reveals a database that it has reached without its WAL. */
-  warnOfVolume(inode: Inode, opened: OpenFile, lock: RangeLock): void {
-    if (!(inode instanceof LocalInode) || !isSqliteLock(lock) || this.#checkedForVolume.has(opened)) return;
-    this.#checkedForVolume.add(opened);
-    const file = fileOf(inode);
-    const path = this.#guard?.replicates(file) ? file.path() : undefined;
-    const warning = path && unnamedVolumeWarning(lock.pid, fromRaw(path));
-    if (warning) this.#report(warning);
+  /** Call when a file was opened for reading and writing. It must not be used if this throws. */
+  checkWriter(inode: Inode, opened: OpenFile, thread: number): void {
+    if (inode instanceof ReplicatedInode && inode.name.side === undefined) {
+      this.#volumes.requireNone(toRaw(inode.name.text), thread);
+    } else if (inode instanceof LocalInode && this.#guard?.replicates(fileOf(inode))) {
+      this.#volumes.checkOpened(inode, opened, thread);
+    }
+  }
+
+  /** Call before each lock. */
+  checkLocker(inode: Inode, opened: OpenFile, lock: RangeLock): void {
+    if (inode instanceof LocalInode && isSqliteLock(lock)) this.#volumes.checkLocked(inode, opened, lock.pid);
   }
 
   close(inode: Inode): MaybePromise<void> {

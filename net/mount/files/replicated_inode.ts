@@ -185,7 +185,7 @@ export class ReplicatedInode implements Inode, OpenFile {
       () =>
         attempt(() => this.#file.write(at, bytes, origin), onWritten, (error) => {
           if (!(error instanceof ForeignCheckpoint)) throw error;
-          throw database.remote.lease.end(foreignWalError(origin.thread, name.text));
+          throw database.remote.lease.end(foreignWalError(name.text));
         }),
     );
   }

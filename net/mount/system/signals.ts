@@ -9,7 +9,7 @@ const SIG_UNBLOCK = 1;
 /** The longest delay of SIGUSR1. */
 const POLL_MS = 250;
 /** Terminals and reload commands send these signals. Only the owner handles them otherwise. */
-const FATAL_SIGNALS = ["SIGHUP", "SIGUSR2"] as const;
+export const FATAL_SIGNALS = ["SIGHUP", "SIGUSR2"] as const;
 
 /**
  * Receives SIGUSR1 without Deno's handler, which would open the debugger. The handler is `alarm`, which is safe there

@@ -16,6 +16,7 @@ import type { Path } from "../stored_format.ts";
 import { type Head, StoredTree } from "../standby/stored_tree.ts";
 import { TrackedTree } from "../owner/tracked_tree.ts";
 import { TreeWriter } from "../owner/tree_writer.ts";
+import { adoptTopMode } from "../top_mode.ts";
 import { Turns } from "../turns.ts";
 import { WorkingCopy } from "../working_copy.ts";
 
@@ -116,6 +117,8 @@ export class DirectoryState {
   async track(remote: RemoteDatabase, head: Head | undefined, onShipped: () => void): Promise<TrackedTree> {
     const { copy, ports, record } = this;
     const { lease } = remote;
+    // A backup that replaces the files was probably unpacked with a default mode.
+    adoptTopMode(copy.disk, head?.topMode ?? 0);
     const garbage = new Set(head === undefined ? [] : await this.tree.garbage());
     await this.turns.each(copy.entries(), ({ inode }) => {
       if (garbage.has(inode) || inode > head!.lastInode) {

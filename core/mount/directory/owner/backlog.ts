@@ -18,6 +18,8 @@ export class Backlog {
   readonly droppedInodes: Set<number> = new Set();
   /** Whether the batch marks the first copy as complete. */
   completes = false;
+  /** Whether the batch stores the mode of the directory itself. */
+  hasTopMode = false;
   /** The estimated size of the batch. It is above 0 if anything has changed. */
   bytes = 0;
   readonly #onChange: () => void;
@@ -61,9 +63,14 @@ export class Backlog {
     this.#grow(ROW_BYTES);
   }
 
+  touchTop(): void {
+    this.hasTopMode = true;
+    this.#grow(ROW_BYTES);
+  }
+
   complete(): void {
     this.completes = true;
-    this.#grow(ROW_BYTES);
+    this.touchTop();
   }
 
   /** Takes back the changes of a batch that failed, so that the next batch is again one instant. */
@@ -79,6 +86,7 @@ export class Backlog {
       });
     }
     this.completes ||= earlier.completes;
+    this.hasTopMode ||= earlier.hasTopMode;
     this.bytes += earlier.bytes;
   }
 

@@ -8,6 +8,7 @@ import { ChangedUnderneath } from "../errors.ts";
 import type { Statement } from "./page_sql.ts";
 import type { LocalFile, LocalStatus } from "../ports.ts";
 import { bytesOfPath, CHUNK_BITS, CHUNK_BYTES, FILES_FORMAT, type Path } from "../stored_format.ts";
+import { topModeOf } from "../top_mode.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
 /** A standby that is further behind compares every file instead. */
@@ -48,6 +49,7 @@ export class Batch {
     if (backlog.completes) {
       statements.push(["UPDATE directory SET is_complete = 1, format = ?", FILES_FORMAT]);
     }
+    if (backlog.hasTopMode) statements.push([`PRAGMA user_version = ${topModeOf(copy.disk)}`]);
     const paths = encodeChanges(this.#paths, this.#chunkChanges);
     statements.push(["INSERT INTO changes VALUES (?, ?, ?)", version, lastInode, paths]);
     if (version % TRIM_EVERY === 0) {

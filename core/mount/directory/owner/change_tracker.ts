@@ -99,7 +99,10 @@ export class ChangeTracker {
 
   change(file: GuardedFile, size: number | undefined, work: () => void): MaybePromise<void> {
     const entry = this.#checkedEntry(file);
-    if (entry === undefined) return work();
+    if (entry === undefined) {
+      if (size === undefined && file.path() === TOP) this.#shipper.backlog.touchTop();
+      return work();
+    }
     if (size !== undefined) requireFileSize(entry.paths[0] ?? TOP, size);
     const oldSize = size === undefined ? 0 : file.status().size;
     const isShrinking = size !== undefined && size < oldSize;

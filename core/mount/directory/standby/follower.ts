@@ -12,6 +12,7 @@ import type { LocalStatus } from "../ports.ts";
 import type { SetAside } from "../differences/set_aside.ts";
 import { type FileRow, joinPath, parentOf, type Path, textOfPath, TOP, typeOf } from "../stored_format.ts";
 import { Diverged, type Head, type Listing, RANGES_PER_QUERY, type StoredTree } from "./stored_tree.ts";
+import { adoptTopMode } from "../top_mode.ts";
 import type { Turns } from "../turns.ts";
 import type { WorkingCopy } from "../working_copy.ts";
 
@@ -241,6 +242,7 @@ export class Follower {
   }
 
   async #update(listing: Listing, outdated: Path[]): Promise<void> {
+    adoptTopMode(this.#copy.disk, listing.head.topMode);
     // This may pause, so it must precede the choice of the paths that no reader holds.
     for (const path of outdated) {
       if (listing.rows.get(path) !== undefined) continue;

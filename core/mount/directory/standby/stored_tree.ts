@@ -31,6 +31,8 @@ const ALL_CHUNKS: Run = [0, 2 ** CHUNK_BITS];
 export interface Head extends Position {
   readonly lastInode: number;
   readonly isComplete: boolean;
+  /** See `top_mode.ts`. */
+  readonly topMode: number;
   /** The options of the last mount that wrote. */
   readonly record: MountRecord;
   /** Whether the reader's position is in this database's history. */
@@ -77,6 +79,7 @@ export class Diverged extends Error {}
 /** ?1 and ?2 are the reader's position, and ?3 is the version after which it wants changes. */
 const HEAD = `json_object(
   'version', version, 'writer', writer, 'lastInode', last_inode, 'isComplete', is_complete, 'record', json(record),
+  'topMode', (SELECT user_version FROM pragma_user_version),
   'follows', ?1 = 0 OR version >= ?1 AND ?2 IS (
     SELECT writer FROM writers WHERE first_version <= ?1 ORDER BY first_version DESC LIMIT 1),
   'hasChanges', version - ?3 = (SELECT count(paths) FROM changes WHERE version > ?3))`;

@@ -9,6 +9,7 @@ import { CREATE_REVOKED, IS_REVOKED, REVOKED_TABLE } from "../../../../core/base
 import { CONVERSIONS_TABLE } from "../../../../core/base/tables/timestamp_traces.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { HOLDS_TABLE, IS_CONSUMER } from "../../../../core/group/holds/hold_table.ts";
+import { ACCESS_TABLE } from "../../../../core/group/mounts/access_table.ts";
 import { RECORD_TABLE } from "../../../../core/group/mounts/record_table.ts";
 import { SELECT_SHARED } from "../../../../core/sql/procedures/shared_code.ts";
 import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
@@ -25,6 +26,7 @@ const ROWS_PER_BATCH = {
   [USED_NAMES_TABLE]: 500,
   [HOLDS_TABLE]: 500,
   [RECORD_TABLE]: 100,
+  [ACCESS_TABLE]: 100,
   quotas: 500,
   compatibility: 500,
   compatibility_2: 500,

@@ -9,6 +9,7 @@ import { DATABASE_NAME_PATTERN } from "../../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
 import { REVOKED_TABLE } from "../../../../core/base/tables/revoked_tokens.ts";
 import { HOLDS_TABLE } from "../../../../core/group/holds/hold_table.ts";
+import { ACCESS_TABLE } from "../../../../core/group/mounts/access_table.ts";
 import { RECORD_TABLE } from "../../../../core/group/mounts/record_table.ts";
 import { USED_NAMES_TABLE } from "../../../../core/base/tables/first_use.ts";
 import { timeText } from "../../../../core/base/text/time_text.ts";
@@ -157,6 +158,7 @@ async function restoreSettings(
   await copySettings(settings.path, CONVERSIONS_TABLE, {}, context);
   await restoreClusterRelease(origin, context);
   await copySettings(settings.path, RECORD_TABLE, { replace }, context);
+  await copySettings(settings.path, ACCESS_TABLE, { replace }, context);
   await copySettings(settings.path, REVOKED_TABLE, {}, context);
   await copySettings(settings.path, USED_NAMES_TABLE, {}, context);
   // A consumer that reconnected during the restore was created again, without a reset.

@@ -39,6 +39,12 @@ export const MOVE = clientCommand({
     },
     {
       kind: "boolean",
+      name: "reset-consumers",
+      default: false,
+      help: "move a database even if its change feed consumers have unread changes, which they then lose",
+    },
+    {
+      kind: "boolean",
       name: "dry-run",
       default: false,
       help: "check and list the databases, but move nothing",
@@ -69,7 +75,7 @@ goes first, to the emptiest one. A database that is already in a target stays th
 The pages pass through this command, so run it close to the clusters. It needs an admin token. It is safe to
 interrupt; run it again to finish. If any database fails the initial checks, the command moves none. After that,
 each database moves or fails separately. The exit code is 1 unless all have moved.`,
-  read({ pattern, to, fromCluster, balance, balanceBy, dryRun, concurrency, json }) {
+  read({ pattern, to, fromCluster, balance, balanceBy, resetConsumers, dryRun, concurrency, json }) {
     if (balance && fromCluster !== undefined) {
       throw new UsageError("Specify either --balance or --from-cluster");
     }
@@ -90,7 +96,17 @@ each database moves or fails separately. The exit code is 1 unless all have move
     }
     const patterns = pattern.split(",").map((each) => each.trim());
     if (patterns.includes("")) throw new UsageError(`Cannot move "${pattern}": a database name is empty`);
-    return { patterns, to: targets?.join(), fromCluster, balance, balanceBy, dryRun, concurrency, json };
+    return {
+      patterns,
+      to: targets?.join(),
+      fromCluster,
+      balance,
+      balanceBy,
+      resetConsumers,
+      dryRun,
+      concurrency,
+      json,
+    };
   },
   run: async (options, context) => await (await import("./run_move.ts")).runMove(options, context),
 });

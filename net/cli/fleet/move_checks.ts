@@ -12,21 +12,21 @@ import { AccountsDiffer, hasAccess, MoveRefused } from "./settings_changes.ts";
 export async function checkMoves(
   moving: readonly Selected[],
   peers: readonly Peer[],
-  concurrency: number,
+  { concurrency, resetConsumers }: { readonly concurrency: number; readonly resetConsumers?: boolean },
   signal: AbortSignal,
 ): Promise<Map<Peer, Mover>> {
   const movers = new Map<Peer, Mover>();
   for (const [target, databases] of Map.groupBy(moving, (database) => database.target)) {
     await requireCompatible([...new Set(databases.map(({ source }) => source))], target);
     await requireFit(target, databases.reduce((sum, { bytes }) => sum + bytes, 0));
-    movers.set(target, new Mover(target, signal));
+    movers.set(target, new Mover(target, signal, resetConsumers));
   }
   const doubtful = new Set<Selected>();
   const check = async (database: Selected): Promise<void> => {
     try {
-      database.consumers = await movers.get(database.target)!.copierFrom(database.source).check(
-        database.name,
-      );
+      const mover = movers.get(database.target)!;
+      database.consumers = await mover.copierFrom(database.source).check(database.name);
+      await mover.dependentsOf(database.name, database.source).check();
     } catch (error) {
       if (!(error instanceof MoveRefused)) throw error;
       if (error instanceof AccountsDiffer && !doubtful.has(database)) doubtful.add(database);

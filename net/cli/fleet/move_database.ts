@@ -24,6 +24,11 @@ export interface MovePlan {
   readonly target: RunStep;
   /** Copies the database's settings. It is called before the seal, and again while the database is sealed. */
   readonly copySettings: (write: WriteSettings) => Promise<void>;
+  /** Either check prevents the move if it throws. `hasChanged` refers to a point before `checkConsumers`. */
+  readonly dependents?: {
+    checkConsumers(): Promise<void>;
+    checkSealed(hasChanged: boolean): Promise<void>;
+  };
   readonly clock: Pick<Clock, "after">;
   readonly onProgress?: (progress: MoveProgress) => void;
 }
@@ -67,6 +72,7 @@ export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
     await Promise.all([copy.catchUp(), plan.copySettings(copy.writeSettings)]);
     await copy.verify();
     await copy.catchUp();
+    await plan.dependents?.checkConsumers();
     return await switchOwner(plan, copy);
   } finally {
     await Promise.allSettled([source("close", { move }), target("close", { move })]);
@@ -75,12 +81,18 @@ export async function moveDatabase(requested: MovePlan): Promise<MoveResult> {
 
 async function switchOwner(plan: MovePlan, copy: Copy): Promise<MoveResult> {
   const { move, name, source, target, onProgress } = plan;
+  const copiedCount = copy.pageCount;
   const stopPings = startPings(plan);
   let arrived: FleetSteps["arrive"]["response"];
   try {
     const { epoch, ...last } = await source("seal", { move, round: ++copy.rounds });
     onProgress?.({ phase: "sealed", bytes: 0, totalBytes: last.pages * copy.pageSize });
-    await Promise.all([copy.send(last), plan.copySettings(copy.writeSettings)]);
+    // Every round has the first page.
+    await Promise.all([
+      copy.send(last),
+      plan.copySettings(copy.writeSettings),
+      plan.dependents?.checkSealed(last.pages > 1 || last.count !== copiedCount),
+    ]);
     const { chunkCount: chunks, receipt } = copy;
     arrived = await target("arrive", { move, name, epoch, count: last.count, chunks, receipt });
   } catch (error) {

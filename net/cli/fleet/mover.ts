@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../../client/client.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
+import { DependentClients } from "./dependent_clients.ts";
 import { moveDatabase, type MovePlan, type RunStep } from "./move_database.ts";
 import type { Peer } from "./peers.ts";
 import { isUnavailable } from "./release_copies.ts";
@@ -30,15 +31,21 @@ export class Mover {
   hasGivenUp = false;
   readonly #target: Peer;
   readonly #signal: AbortSignal;
+  readonly #resetsConsumers: boolean;
   readonly #copiers = new Map<Peer, SettingsCopier>();
 
-  constructor(target: Peer, signal: AbortSignal) {
+  constructor(target: Peer, signal: AbortSignal, resetsConsumers = false) {
+    this.#resetsConsumers = resetsConsumers;
     this.#target = target;
     this.#signal = signal;
   }
 
   copierFrom(source: Peer): SettingsCopier {
     return this.#copiers.getOrInsertComputed(source, () => new SettingsCopier(source, this.#target));
+  }
+
+  dependentsOf(name: string, source: Peer): DependentClients {
+    return new DependentClients(source, name, this.#resetsConsumers);
   }
 
   async move(
@@ -53,6 +60,7 @@ export class Mover {
       source: endingSteps(source),
       target: endingSteps(this.#target),
       copySettings: this.copierFrom(source).copying(name),
+      dependents: this.dependentsOf(name, source),
       clock: { after: (ms: number, action: () => void) => runtime.startTimer(ms, action) },
       onProgress,
     };

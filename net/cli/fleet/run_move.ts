@@ -25,6 +25,7 @@ export interface MoveOptions extends SelectionOptions {
   /** The targets' names, separated by commas. Undefined stands for all members. */
   readonly to: string | undefined;
   readonly concurrency: number;
+  readonly resetConsumers?: boolean;
   readonly dryRun: boolean;
   readonly json: boolean;
 }
@@ -82,13 +83,13 @@ async function moveInRounds(
   options: MoveOptions,
   context: FleetContext,
 ): Promise<boolean> {
-  const { fromCluster, concurrency, dryRun } = options;
+  const { fromCluster, dryRun } = options;
   const targets = targetsOf(peers, options);
   for (let round = 1;; round++) {
     const listings = await listClusters(peers, targets);
     const selected = await select(listings, targets, options, context);
     const moving = selected.filter(({ source, target }) => source !== target);
-    const movers = await checkMoves(moving, peers, concurrency, context.signal);
+    const movers = await checkMoves(moving, peers, options, context.signal);
     for (const database of selected) entries.set(database.name, entryOf(database, dryRun));
     if (fromCluster === undefined || dryRun || moving.length === 0) {
       noteLeftBehind(listings, targets, options, context);
@@ -228,7 +229,7 @@ function printEntry(
   const route = `from ${from} to ${to}, ${formatBytes(bytes)}`;
   const resets = consumers.length === 0 ? "" : `, and reset its consumers: ${consumers.join(", ")}`;
   const texts: Partial<Record<Entry["result"], string>> = {
-    moved: `moved ${route}`,
+    moved: `moved ${route}${resets}`,
     would_move: `would move ${route}${resets}`,
     dropped: "dropped meanwhile",
     refused: `cannot move: ${error}`,

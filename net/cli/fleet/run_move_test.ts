@@ -3,7 +3,9 @@ import { DEFAULT_SQL_MODE } from "../../../core/base/tables/mysql_meaning.ts";
 import { capturedContext, CapturedOutput } from "../../../tests/support/captured_context.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { before } from "../../../tests/support/fleet_clusters.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { runCommandLine } from "../command_line.ts";
+import { NamedLocks } from "../../protocols/mysql/locks/named_locks.ts";
 import { type MoveOptions, runMove } from "./run_move.ts";
 import { storeSettings } from "../../../tests/support/old_settings.ts";
 import { writeSettings } from "../../client/cluster/settings_rows.ts";
@@ -132,4 +134,44 @@ Deno.test("a move that is run again leaves nothing unfinished, wherever the firs
     }
   }
   equal(await owners(), "bbb");
+});
+
+Deno.test("a move keeps a database whose consumer has unread changes, unless it may reset them", async () => {
+  await using setup = await start();
+  const { fixture, fleet, client, move, owners } = setup;
+  for (const name of ["t1", "t2"]) await fleet.finish(client.database(name).consumers.create("billing"));
+  await fleet.execute("a", "t1", "INSERT INTO t VALUES (1)");
+  match(await move({ to: "b" }, 1), /t1: cannot move: .* unread changes.*billing.*--reset-consumers/);
+  fixture.intercept = async (_url, { body }, send) => {
+    if (String(body).includes('"seal"')) await client.database("t2").execute("INSERT INTO t VALUES (1)");
+    return await send();
+  };
+  match(await move({ patterns: ["t2"], to: "b" }, 1), /t2: not moved: .* unread changes/);
+  equal(await owners(), "aaa");
+  fixture.intercept = (_url, _init, send) => send();
+  match(await move({ to: "b", resetConsumers: true }), /t1: moved .* reset its consumers: billing/);
+  // These consumers have nothing but a reset to read.
+  await fleet.execute("b", "t1", "INSERT INTO t VALUES (2)");
+  await move({ to: "c" });
+});
+
+Deno.test("a move keeps a database whose named lock is held, even if it is acquired just before the seal", async () => {
+  await using setup = await start();
+  const { fixture, fleet, move, owners } = setup;
+  const { clock } = fleet;
+  const locks = new NamedLocks({ node: fleet.service("a"), clock, random: new SeededRandom(1), onLost() {} });
+  let taken: Promise<number> | undefined;
+  fixture.intercept = async (_url, { body }, send) => {
+    if (String(body).includes('"seal"')) {
+      await (taken ??= locks.take("t1/cron", 1, 0, new AbortController().signal));
+    }
+    return await send();
+  };
+  match(await move({ patterns: ["t1"], to: "b" }, 1), /t1: not moved: .* named lock "cron"/);
+  match(await move({ to: "b" }, 1), /t1: cannot move: .* named lock "cron"/);
+  await move({ patterns: ["t2"], to: "b" });
+  equal(await owners(), "aba");
+  await fleet.finish(locks.releaseAll(1));
+  await move({ to: "b" });
+  await fleet.finish(locks.stop());
 });

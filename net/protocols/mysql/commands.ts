@@ -186,7 +186,8 @@ export class Commands {
 
   async #prepare(text: string, reply: Reply): Promise<void> {
     const prepared = new PreparedStatement(text, this.#session.facts);
-    const { statement } = await this.#session.facts.knownTables.withTables(() => prepared.plan([]));
+    // A client may decode rows by these columns for as long as it keeps the statement.
+    const { statement } = await this.#session.facts.knownTables.withCurrentTables(() => prepared.plan([]));
     const columns = await this.#session.resultColumnsOf(statement);
     const id = this.#prepared.add(prepared, statement.parameterCount);
     await reply.packets((writer, number) =>

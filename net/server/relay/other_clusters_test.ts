@@ -1,5 +1,8 @@
 /** Tests that a cluster's address keeps working without the store, a former owner or its own membership. */
-import { deepStrictEqual, equal, match, rejects } from "node:assert/strict";
+import { deepStrictEqual, equal, rejects } from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { Command } from "../../protocols/mysql/packets/protocol.ts";
+import { Reply } from "../../protocols/mysql/packets/reply.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { ADMIN_TOKEN, RelayFleet } from "../../../tests/support/relay_fleet.ts";
 import { OtherClusters } from "./other_clusters.ts";
@@ -126,6 +129,28 @@ Deno.test("a read lock covers other clusters' databases, and a named lock warns 
   await worker.expect(dump("c"), 1020);
 
   await worker.expect("COMMIT; USE a; SELECT GET_LOCK('job', 0)", "1", 0);
-  await worker.expect("USE b; SELECT GET_LOCK('job', 0)", "1", 1);
-  match(String(await worker.query("SHOW WARNINGS")), /b is in cluster b/);
+  await worker.expect("DO RELEASE_ALL_LOCKS(); USE b; SELECT GET_LOCK('job', 0)", 1235);
+  await worker.expect("SELECT IS_FREE_LOCK('job')", 1235);
+  await worker.expect("SELECT RELEASE_ALL_LOCKS()", "0");
+});
+
+Deno.test("a relayed prepare reports a column's new type immediately", async () => {
+  await using fixture = await RelayFleet.start({ a: 1, b: 1 });
+  const [owner, client] = [await fixture.mysql("b"), await fixture.mysql("a")];
+  await owner.run("CREATE DATABASE shop", "CREATE TABLE shop.t (n INT)");
+  await client.run("USE shop");
+  const columnsIn = async ({ commands }: typeof client): Promise<Buffer> => {
+    const chunks: Buffer[] = [];
+    const reply = new Reply((bytes) => Promise.resolve(void chunks.push(Buffer.from(bytes))), 0);
+    const packet = Buffer.from(`${String.fromCharCode(Command.prepare)}SELECT n FROM shop.t`);
+    await fixture.fleet.finish(Promise.resolve(commands.handle(packet, reply, new AbortController().signal)));
+    // The first packet has the statement's ID.
+    return Buffer.concat(chunks).subarray(16);
+  };
+  await owner.run("USE shop");
+  for (const type of ["INT UNSIGNED", "INT", "INT UNSIGNED"]) {
+    await columnsIn(client);
+    await owner.run(`ALTER TABLE t MODIFY n ${type}`);
+    deepStrictEqual(await columnsIn(client), await columnsIn(owner), type);
+  }
 });

@@ -13,13 +13,13 @@ Deno.test("a node that hangs in the owner does not delay the release of a blocke
   await using fixture = await start(3);
   const { fleet } = fixture;
   const waiter = await fixture.mysql("a");
-  const client = await fixture.mysql("a");
-  await client.run("USE shop", "DO GET_LOCK('a', 0)");
-  await waiter.run("USE shop", "BEGIN", "UPDATE t SET n = 20");
+  const [client, observer] = [await fixture.mysql("a"), await fixture.mysql("a")];
+  await client.run("CREATE DATABASE home", "USE home", "DO GET_LOCK('a', 0)");
+  await waiter.run("USE shop", "BEGIN", "UPDATE shop.t SET n = 20");
   for (const id of [1, 2]) fleet.cluster("b").network.link(id, 3).delayMs = 5_000;
-  const sent = client.send("UPDATE t SET n = n + 1 WHERE n AND RELEASE_LOCK('a')");
+  const sent = client.send("UPDATE shop.t SET n = n + 1 WHERE n AND RELEASE_LOCK('a')");
   await fleet.advance(400);
-  await waiter.expect("SELECT IS_FREE_LOCK('a')", "1");
+  await observer.expect("USE home; SELECT IS_FREE_LOCK('a')", "1");
   await waiter.run("COMMIT");
   equal(await fleet.finish(sent), "ok");
 });

@@ -39,19 +39,19 @@ interface EarlyCall extends PendingCall {
 export class SessionLocks {
   readonly #locks: NamedLocks;
   readonly #connectionId: number;
-  readonly #beforeTake: (database: string) => Promise<void>;
+  readonly #requireOwn: (database: string) => Promise<void>;
   /** The results in the current statement, by `LockCall.start`. */
   readonly #results = new Map<number, number | null>();
   readonly #early = new Map<number, EarlyCall>();
   /** Whether the statement has made a release early. Undoing only its other calls could then lose a lock. */
   #keepsEarly = false;
 
-  /** @param beforeTake is called with the current database before each GET_LOCK */
+  /** @param requireOwn see `requireOwnLocks` */
   constructor(
     deps: { readonly locks: NamedLocks; readonly connectionId: number },
-    beforeTake: (database: string) => Promise<void>,
+    requireOwn: (database: string) => Promise<void>,
   ) {
-    this.#beforeTake = beforeTake;
+    this.#requireOwn = requireOwn;
     [this.#locks, this.#connectionId] = [deps.locks, deps.connectionId];
   }
 
@@ -256,16 +256,18 @@ export class SessionLocks {
     }
     // Lock names are scoped to a database.
     const own = `${database}/${name.toLowerCase()}`;
-    switch (lock) {
-      case "GET_LOCK":
-        await this.#beforeTake(database);
-        return await this.#locks.take(own, this.#connectionId, Number(seconds) || 0, signal);
-      case "RELEASE_LOCK":
-        return await this.#locks.release(own, this.#connectionId);
-      case "IS_USED_LOCK":
-        return await this.#locks.ownerOf(own);
+    if (lock === "RELEASE_LOCK") return await this.#locks.release(own, this.#connectionId);
+    if (lock === "GET_LOCK") {
+      const result = await this.#locks.take(own, this.#connectionId, Number(seconds) || 0, signal);
+      await this.#requireOwn(database).catch(async (error) => {
+        if (result === 1) await this.#locks.release(own, this.#connectionId);
+        throw error;
+      });
+      return result;
     }
-    return await this.#locks.ownerOf(own) === null ? 1 : 0;
+    await this.#requireOwn(database);
+    const owner = await this.#locks.ownerOf(own);
+    return lock === "IS_USED_LOCK" ? owner : Number(owner === null);
   }
 
   close(): void {

@@ -43,6 +43,7 @@ export class KnownTables {
   readonly #loaded = new Map<string, TableFacts>();
   readonly #isTemporary: (database: string, table: string) => boolean;
   #version = 0;
+  #needsCurrent = false;
   /** The state for which `#version` stands. */
   readonly #versioned = { database: "", index: null as LogIndex | null, changes: 0, untilMs: Infinity };
 
@@ -81,6 +82,7 @@ export class KnownTables {
   }
 
   #valid(key: string, index: LogIndex | null): Known | undefined {
+    if (index === 0 && this.#needsCurrent) return undefined;
     const known = this.#cache.tables.get(key);
     return known?.index === index && index !== null && known.untilMs > performance.now() ? known : undefined;
   }
@@ -102,6 +104,16 @@ export class KnownTables {
         this.#loaded.clear();
       }
     });
+  }
+
+  /** Like `withTables`, but a node without a copy reads each definition again, because it cannot see a change. */
+  async withCurrentTables<T>(translate: () => T): Promise<T> {
+    this.#needsCurrent = true;
+    try {
+      return await this.withTables(translate);
+    } finally {
+      this.#needsCurrent = false;
+    }
   }
 
   /** Lets one connection reload an expired definition, which the others then find in the cache. */

@@ -84,7 +84,7 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
       [...Object.keys(states), "other"].map((state) => `${mode}-${state}`)
     );
     const directory = await fill(site, names);
-    await script(site.cluster.directory, "chmod 755 .");
+    await script(site.cluster.directory, `chmod 755 . ${directory}`);
     const early = new Map<string, Connection>();
     for (const name of names) {
       const path = `${directory}/${name}`;
@@ -269,6 +269,19 @@ const CASES: Record<string, (site: Site) => Promise<void>> = {
     const env = { DENO_DIR: `${directory}/cache` };
     const owner = await site.own("", { directory: "cached", args: ["--exclude=/cache"], env, launcher });
     strictEqual(await owner.stop(), 0, owner.log);
+  },
+
+  async "a WAL reader that has a transaction when its mount is killed fails afterward"(site) {
+    const owner = await site.own("a", { args: ["--replicate=named=outlived"] });
+    const readers: Connection[] = [];
+    for (const name of ["named", "unnamed"]) {
+      const reader = site.use(new ShellConnection(`${owner.directory}/${name}`));
+      await reader.run(`PRAGMA journal_mode = wal; CREATE TABLE t (n, x); ${insertRows(3)}; BEGIN; ${COUNT}`);
+      readers.push(reader);
+    }
+    // Its end also waits for the watchdogs, which share its output.
+    await owner.stop("SIGKILL");
+    for (const reader of readers) await rejects(reader.run(`COMMIT; ${COUNT}`), /unable to open/);
   },
 
   async "a file that was open on the standby fails after the takeover, even if it is cached"(site) {

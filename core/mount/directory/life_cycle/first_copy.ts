@@ -32,7 +32,8 @@ export async function decideStart(
         `database away, or if it is the current one, stop every mount, and run: ${upload}`,
     );
   }
-  if (head !== undefined && manifest.wasImporting) {
+  // Without ordinary files, nothing is stored before the named databases.
+  if ((head !== undefined || hasNamedImport) && manifest.wasImporting) {
     if (imports || written.length === 0 && localFiles(state).length === 0) return "upload";
     throw new DirectoryError("its import was interrupted; run the command again with --import");
   }

@@ -61,7 +61,7 @@ Deno.test("a drain checks every target first, catches a new database, and names 
   };
   match(
     await move(DRAIN),
-    /saved: saved; drop them before[^]*do not match: other\n[^]*4 moved. Old copies dropped: 4/,
+    /paused copies: saved; drop or resume them before[^]*do not match: other\n[^]*4 moved. Old copies dropped: 4/,
   );
   equal(await owners(), "bcbc");
   match(await move({ fromCluster: "a", to: "b" }), /Databases: none/);

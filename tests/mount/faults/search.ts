@@ -7,7 +7,7 @@ import { CONTENT, type Mode, orderOf, type Scenario, schema, transaction } from 
 import type { Response, Workers } from "./workers.ts";
 
 /** A successor takes seconds to start, so each trial has its own database, and one successor reads them all. */
-const DATABASES = Array.from({ length: 63 }, (_, i) => `trial${i}`);
+const DATABASES = Array.from({ length: 62 }, (_, i) => `trial${i}`);
 const NEXT_TRANSACTION = transaction(9);
 
 export interface Fault {

@@ -8,7 +8,7 @@ import {
 } from "../../../tests/support/directory_machine.ts";
 import { queriesThrough } from "../../../tests/support/guarded_files.ts";
 import { DirectoryError, Rejection } from "../../../core/mount/directory/errors.ts";
-import type { MountContext, MountOptions } from "../mount_options.ts";
+import type { LocalChangeOptions, MountContext, MountOptions } from "../mount_options.ts";
 
 const ignore = Deno.build.os !== "linux";
 
@@ -17,7 +17,7 @@ interface Site {
   readonly log: string[];
   /** Runs a mount's steps up to its wait for the lease, with the owner's present options, and stops it. */
   start(): Promise<void>;
-  setAside(options?: Partial<MountOptions>): Promise<string>;
+  setAside(options?: Partial<LocalChangeOptions>): Promise<string>;
 }
 
 function withSite(test: (owner: DirectoryMachine, site: Site) => Promise<void>) {

@@ -259,7 +259,7 @@ Deno.test("a node that missed a rollback gets both databases from a snapshot", a
     await cluster.expect({ main: [7, 8], undone: [1, 2] });
     await cluster.restart(3);
     await cluster.expect({ main: [7, 8], undone: [1, 2] });
-    ok(cluster.node(3).member.group.options.store.find("undone")?.isUndone);
+    deepStrictEqual(cluster.node(3).member.group.options.store.find("undone")?.state, "undone");
     await cluster.close();
   }
 });
@@ -348,7 +348,7 @@ Deno.test("a database uploaded as undone keeps that flag on every node, even aft
   const cluster = await RollbackCluster.start(3, { logBytesMax: 2 * 1024 * 1024 });
   cluster.crash(3);
   const { chunks } = await cluster.finish(cluster.node(2).backup("main", 10_000));
-  await cluster.finish(cluster.node(2).restore("kept", chunks, 10_000, 0, undefined, true));
+  await cluster.finish(cluster.node(2).restore("kept", chunks, 10_000, 0, undefined, "undone"));
   await cluster.restart(2);
   await cluster.until(() => cluster.leader !== undefined);
   await cluster.fillLog();

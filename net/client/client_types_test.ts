@@ -91,7 +91,8 @@ export function responsesOfNodes(): void {
   same<InJson<keyof RestoreAsOfResult> | "page_size", keyof Restored>();
   same<keyof RestoreAsOfResult["shows"], keyof Restored["shows"]>();
   same<InJson<keyof RollbackResult>, keyof ResponseBody<"RollbackAnswer">>();
-  same<keyof PastChange, keyof ResponseBody<"History">["changes"][number]>();
+  // The client never sets `entries`, so it does not receive `transactions`.
+  same<keyof PastChange | "transactions", keyof ResponseBody<"History">["changes"][number]>();
   same<PastSource, Restored["shows"]["source"]>();
   same<DatabaseTraffic, Readonly<ResponseBody<"Traffic">["databases"][number]>>();
   same<InJson<keyof Me>, keyof ResponseBody<"Me">>();

@@ -94,6 +94,15 @@ export const REMOVED: readonly Removal[] = [
     changelog: "In a nested Drizzle transaction, do not await a later sibling",
     losses: /Transaction\.setDeadline of walraft$/,
   },
+  {
+    changelog: "Nodes keep 24 hours of history by default",
+    losses: /^\w+ --retain: the default was 0$/,
+  },
+  {
+    changelog: "Resume the copies that must be live",
+    losses:
+      /^RestoreAsOfResult\.warning of |^events: jwks_copy_granted$|\/(restore|rollback) 200 application\/json\.warning is gone$/,
+  },
 ];
 
 /** Results that have changed. Each names the reference that shows the correct one. */

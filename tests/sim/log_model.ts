@@ -34,6 +34,7 @@ interface ModelDatabase {
   readonly pageSize: number;
   sums: PageSums;
   pages: readonly Uint8Array[];
+  isPaused: boolean;
   /** The pages that an unfinished transaction has written so far. It continues in the next entry. */
   unfinished: Map<number, Uint8Array>;
 }
@@ -77,6 +78,15 @@ export class LogModel {
     if (difference !== undefined) {
       throw new Error(`${what} does not match ${name} at index ${index}: ${difference}`);
     }
+  }
+
+  /** Checks that a machine at the model's index agrees on whether the database is paused. */
+  assertPausing(name: string, { node, disk, slot }: Machine): void {
+    const store = node?.member.group.options.store;
+    if (disk.isDown || store?.publishedIndex !== this.#index) return;
+    const state = store.find(name)?.state;
+    if (state === undefined || (state !== "live") === this.#named.get(name)?.isPaused) return;
+    throw new Error(`${name} is ${state} on machine ${slot} at index ${this.#index}, unlike in the Raft log`);
   }
 
   /**
@@ -123,7 +133,7 @@ export class LogModel {
       const source = body.kind === "branch" ? this.#databases.get(body.sourceId) : undefined;
       const pages = source?.pages ?? [emptyDatabasePage(pageSize)];
       const sums = source?.sums ?? [sumOfPage(1, pages[0]!)];
-      const database = { id: index, name, pageSize, sums, pages, unfinished: new Map() };
+      const database = { id: index, name, pageSize, sums, pages, isPaused: false, unfinished: new Map() };
       this.#databases.set(index, database);
       if (body.kind === "create" && !body.staged && !this.#named.has(name)) show(name, database);
       return;
@@ -135,13 +145,19 @@ export class LogModel {
     const hasName = this.#named.get(name) === database;
     switch (body.kind) {
       case "activate":
+        database.isPaused = body.isPaused === true || body.isUndone === true;
         return show(name, database);
+      case "resume":
+        database.isPaused = false;
+        return;
       case "drop":
         this.#databases.delete(database.id);
         if (hasName) show(name, undefined);
         return;
       case "rollback": {
         const undone = this.#named.get(body.name);
+        if (undone !== undefined) undone.isPaused = true;
+        database.isPaused = body.isPaused === true;
         if (hasName && name !== body.keepAs) show(name, undefined);
         show(body.keepAs, undone);
         return show(body.name, database);

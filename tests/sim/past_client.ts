@@ -173,8 +173,12 @@ export class PastClients {
     });
   }
 
-  /** Compares a database with the model on every machine, then appends to the database and reads it again. */
+  /** Sometimes resumes a database. Then compares it with the model on every machine, appends to it and reads it. */
   async #use(name: string): Promise<void> {
+    const { clients, random } = this.#site;
+    if (random.chance(0.3)) {
+      await clients.ask(this.#anyone(), (node) => node.resume(name, TIMEOUT_MS)).catch(assertIsResponse);
+    }
     await Promise.all(
       this.#cluster.up.map((machine) => this.#compare(machine, name).catch(assertIsResponse)),
     );
@@ -209,6 +213,7 @@ export class PastClients {
     const { index, bytes } = await this.#backup(machine, name, "stale", undefined);
     const what = `The copy on machine ${machine.slot}`;
     this.#model.check(index, () => this.#model.assertPages(name, index, sumsOfFile(bytes), what));
+    this.#model.assertPausing(name, machine);
     return { index, bytes };
   }
 

@@ -89,6 +89,7 @@ export class WriterFixture {
     },
     log: {
       hasSpace: true,
+      overwriteBytesMax: Infinity,
       proposePart: noParts,
       requireSpaceFor: noParts,
       appendProposed: () => {

@@ -8,7 +8,7 @@ import {
   ScriptedNode,
 } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
-import { isWalraftError } from "../../client/mod.ts";
+import { type ClusterInfo, isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { formatStatus, runStatus } from "./run_status.ts";
 
@@ -45,8 +45,8 @@ Deno.test("status shows how far back history reaches, and what limits it", () =>
     bytes: 0,
     historyTime: new Date(Date.now() - hours * 3_600_000),
   }));
-  const line = (history: object) =>
-    formatStatus({ members: [], ...history }, databases, undefined).split("\n")[2];
+  const line = (history: Partial<ClusterInfo>) =>
+    formatStatus({ members: [], ...history } as ClusterInfo, databases, undefined).split("\n")[2]!;
   const retainMs = 86_400_000;
   assert.match(line({ retainMs, historyLimit: "retain" }), /^history back to 20\S+ \(3 h\), kept for 1d$/);
   assert.match(line({ retainMs, historyLimit: "log_bytes" }), /\(3 h\), limited by --log-bytes$/);

@@ -54,7 +54,7 @@ Deno.test("backUpJointly() saves the others if the first fails, unless they woul
 Deno.test("rollback --with uses one index, shows how to finish after a failure, and warns about the archive", async () => {
   let isInLog = true;
   await using node = new ScriptedNode(({ path, json }, self) => {
-    if (json?.sql?.startsWith("CALL timers")) {
+    if (String(json?.sql).startsWith("CALL timers")) {
       return answer({ columns: ["result"], types: [null], rows: [["[]"]], index: 7 });
     }
     if (path.includes("_walraft") || path.endsWith("/b/rollback")) return failure("forbidden", {}, 403);

@@ -126,7 +126,9 @@ Deno.test("a restored file is paused only if it has work, and another name than 
     cluster.finish(runRestore({ ...common, keepCopy: false, database, path }, context));
   await cluster.finish(db.branch("copy"));
   await cluster.finish(client.database("plain").execute("CREATE TABLE t (a)"));
-  await cluster.finish(runBackup({ ...common, database: undefined, path: directory }, context));
+  await cluster.finish(
+    runBackup({ ...common, database: undefined, path: directory, asOf: undefined }, context),
+  );
   for (const name of ["main", "copy"]) await cluster.finish(client.dropDatabase(name));
 
   await restore("other", `${directory}/main.db`);

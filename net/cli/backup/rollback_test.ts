@@ -38,7 +38,7 @@ The previous state of shop is kept as the database shop-undone.
   const { asked, out } = await run("rollback", "shop --to shop-undone --keep-as attempt");
   assert.deepEqual(asked, [{ to: "shop-undone", keep_as: "attempt", timeout_ms: 600_000 }]);
   assert.match(out, /^Rolled back: shop is the database previously named shop-undone \(index 12\)/);
-  assert.equal((await run("rollback", "shop --as-of 7 --paused")).asked[0].paused, true);
+  assert.partialDeepStrictEqual((await run("rollback", "shop --as-of 7 --paused")).asked, [{ paused: true }]);
   assert.deepEqual(await run("drop", "shop"), {
     code: 0,
     asked: ["DELETE"],

@@ -288,6 +288,7 @@ const CALLS: {
   ],
   branch: ["schema", (node) => node.branch("shop", { name: "shop", timeoutMs: 1_000 })],
   rollback: ["schema", (node) => node.rollback("shop", { target: PAST, keepAs: "shop", timeoutMs: 1_000 })],
+  resume: ["schema", (node) => node.resume("shop", 1_000)],
   changes: ["read", (node) => node.changes("shop")],
   readChanges: [
     "read",

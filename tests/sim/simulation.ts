@@ -567,7 +567,7 @@ class Simulation {
       const first = metric(node, "log_first_index");
       for (let index = Math.max(first, committed - 300); index <= committed; index++) {
         const response = await node.member.onCall(
-          { id: 0 },
+          { id: 0, version: PEER_VERSIONS.max },
           "log_entry",
           encodeRequest<"log_entry">({ index }, 1_000),
         );

@@ -2,6 +2,7 @@ import { NodeError } from "../../core/base/errors.ts";
 import type { Milliseconds } from "../../core/base/ids.ts";
 import { ALL_DATABASES, CREATE_QUOTAS } from "../../core/service/quota_table.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
+import { PEER_VERSIONS } from "../../core/base/versions.ts";
 import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { QueryRequest } from "../../core/service/sql.ts";
 import type { Statement } from "../../core/sql/values.ts";
@@ -506,7 +507,10 @@ export class Workload {
     };
     const request = encodeRequest<"page">({ databaseId: about.id, pageNumber, at }, 1_000);
     const page = decodeResponse<"page">(
-      await this.clients.ask(machine, (node) => node.member.onCall({ id: 0 }, "page", request)),
+      await this.clients.ask(
+        machine,
+        (node) => node.member.onCall({ id: 0, version: PEER_VERSIONS.max }, "page", request),
+      ),
     );
     if (page === null) return;
     this.#assertHolds(() =>

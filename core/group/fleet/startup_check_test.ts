@@ -299,7 +299,7 @@ Deno.test("a new cluster replaces a lost one, which serves nothing if it returns
   await fleet.add("new", 3);
   await fleet.finish(fleet.steps("new")("replace", { cluster: "a", urls: fleet.urlsOf("new") }));
   await fleet.finish(fleet.steps("b")("refresh", {}));
-  deepStrictEqual(await outcomes(fleet, "new"), ["database_moved", "data_damaged", "sql_error"]);
+  deepStrictEqual(await outcomes(fleet, "new"), ["database_moved", "data_damaged", "database_not_found"]);
   await rejects(fleet.rows("b", "stayed", COUNT), { message: new RegExp(fleet.urlsOf("new").join()) });
   await bootAll(a);
   await rejects(fleet.rows("a", "stayed", COUNT), /another cluster has replaced this one/);

@@ -105,7 +105,7 @@ Deno.test("a timer that waits for its database does not block other timers", asy
   await cluster.close();
 });
 
-Deno.test("a restored database keeps its timers", async () => {
+Deno.test("a restored database keeps its timers, and runs them once it is resumed", async () => {
   const cluster = await NodeCluster.start(1);
   await deploy(cluster, 1, { tidy: BEAT_MS });
   const { chunks } = await cluster.finish(cluster.node(1).backup("main", 10_000));
@@ -113,6 +113,9 @@ Deno.test("a restored database keeps its timers", async () => {
   await cluster.finish(cluster.node(1).dropDatabase("main", 10_000));
   await pass(cluster, 5 * BEAT_MS);
   await cluster.finish(cluster.node(1).restore("other", ReadableStream.from(file), 10_000));
+  await pass(cluster, 2_000);
+  strictEqual(await count(cluster, 1, "other"), 0);
+  await cluster.finish(cluster.node(1).resume("other", 10_000));
   await pass(cluster, 2_000);
   strictEqual(await count(cluster, 1, "other"), 1);
   strictEqual(metric(cluster.node(1), "databases"), 2);

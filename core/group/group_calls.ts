@@ -10,6 +10,7 @@ import type { Caller } from "../base/ports.ts";
 import type { Entry } from "../raft/message.ts";
 import type { MemberChange, MemberStatus, NewMember } from "../service/cluster.ts";
 import type { BackupFailure, DatabaseDescription, RestoreAsOfResponse } from "../service/databases.ts";
+import type { Erasure, MemberErasure } from "../service/erasure.ts";
 import type { FleetStep, FleetSteps, FleetView, Location } from "../service/fleet.ts";
 import type { QueryRequest, QueryResponse, WriteRequest, WriteResponse } from "../service/sql.ts";
 import type {
@@ -97,6 +98,13 @@ export interface GroupMethods extends WriteMethods {
   rollback: { request: RollbackNames & { databaseId?: DatabaseId }; response: LogIndex };
   /** Returns whether the database was paused. */
   resume: { request: { name: string }; response: boolean };
+  erase: { request: { name: string }; response: Erasure };
+  erasure: { request: { name: string }; response: Erasure | null };
+  /** Asks a member whether it still has a state of the name from before `index`. */
+  erased: {
+    request: { name: string; databaseId: DatabaseId | null; index: LogIndex };
+    response: MemberErasure;
+  };
   members: { request: Record<string, never>; response: MemberStatus[] };
   add_member: { request: NewMember; response: { id: NodeId } };
   remove_member: { request: { id: NodeId }; response: null };

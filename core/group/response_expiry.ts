@@ -99,7 +99,7 @@ export class ResponseExpiry {
         oldestMs !== undefined && oldestMs <= untilMs && database.tipState === "live" &&
         writes.isIdle(database)
       ) {
-        const statements = [call("modules", "omit_responses", { from_ms: oldestMs, until_ms: untilMs })];
+        const statements = [omitResponses(oldestMs, untilMs)];
         const position = log.endPosition;
         oldestMs = oldestIn(
           await writes.write(
@@ -121,10 +121,18 @@ export class ResponseExpiry {
   }
 }
 
+/** Returns the statement that removes the values from some of the responses between two key times. */
+export function omitResponses(fromMs: Milliseconds, untilMs: Milliseconds): ReturnType<typeof call> {
+  return call("modules", "omit_responses", { from_ms: fromMs, until_ms: untilMs });
+}
+
 function call(module: string, procedure: string, input: object): { sql: string; parameters: string[] } {
   return { sql: callText(module, procedure), parameters: [JSON.stringify(input)] };
 }
 
-function oldestIn({ fields }: { readonly fields: { readonly bytes: Uint8Array } }): Milliseconds | undefined {
+/** Reads the key time of the oldest response that still has values from the result of such a call. */
+export function oldestIn(
+  { fields }: { readonly fields: { readonly bytes: Uint8Array } },
+): Milliseconds | undefined {
   return JSON.parse(toRows<readonly [string]>(fields.bytes)[0]![0]).oldest_ms ?? undefined;
 }

@@ -1,4 +1,5 @@
 import type { DatabaseState } from "../pages/catalog.ts";
+import type { Erasure } from "./erasure.ts";
 import type { NodeError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import type { FirstUseLimits } from "../base/tables/first_use.ts";
@@ -109,6 +110,10 @@ export interface Databases {
   rollback(name: string, options: RollbackOptions): Promise<RollbackResponse>;
   /** Makes a paused database live, and returns whether it was paused. */
   resume(name: string, timeoutMs: Milliseconds): Promise<boolean>;
+  /** Begins to destroy a database's deleted data and history, or all of a dropped database. The leader continues. */
+  erase(name: string, timeoutMs: Milliseconds): Promise<Erasure>;
+  /** Returns the progress of the name's latest erasure, or null if none is on record. */
+  erasure(name: string, timeoutMs: Milliseconds): Promise<Erasure | null>;
   /** Whether the database is paused, from local state. Returns undefined if this node does not have it. */
   isPaused(name: string): boolean | undefined;
   /**

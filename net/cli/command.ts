@@ -106,6 +106,8 @@ export const EXIT = {
   failure: 1,
   /** The command line was invalid, and nothing was done. */
   usage: 2,
+  /** Nothing failed, but work remains. */
+  pending: 3,
   /** Interrupted by Ctrl-C. Shells use 128 + SIGINT. */
   interrupted: 130,
   /** The output pipe closed early. Shells use 128 + SIGPIPE. */

@@ -8,6 +8,7 @@ import { QUOTA } from "./admin/quota.ts";
 import { STATUS } from "./admin/status.ts";
 import { TAKE_ARCHIVE } from "./admin/take_archive.ts";
 import { TOKEN } from "./admin/token.ts";
+import { ERASE } from "./admin/erase.ts";
 import { UNMARK } from "./admin/unmark.ts";
 import { BACKUP } from "./backup/backup.ts";
 import { RESUME } from "./backup/resume.ts";
@@ -54,7 +55,7 @@ export const COMMAND_GROUPS: readonly (readonly [heading: string, commands: read
   ["Working with data:", [SHELL, LOAD, EXPORT, CHANGES, MIGRATE, TYPES, CREATE, DROP]],
   ["Running SQLite applications:", [MOUNT, ...FILES, COPY_PROGRAM]],
   ["Procedures and jobs:", [DEPLOY, MODULES, JOBS]],
-  ["Backup and history:", [BACKUP, RESTORE, BRANCH, RESUME, DIFF, UNDO, ROLLBACK, TAKE_ARCHIVE]],
+  ["Backup and history:", [BACKUP, RESTORE, BRANCH, RESUME, DIFF, UNDO, ROLLBACK, ERASE, TAKE_ARCHIVE]],
   ["Administration:", [STATUS, ACTIVITY, MEMBER, TOKEN, QUOTA, CONSUMERS, COMPAT, UNMARK, VERIFY, RECOVER]],
   ["Several clusters:", [FLEET, MOVE]],
   ["Deployment and monitoring:", [INIT, INSTALL, CERTS, SERVICE, DASHBOARD, ALERTS, BENCH]],

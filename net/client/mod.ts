@@ -102,6 +102,7 @@ export type {
   RollbackResult,
   RollbackTarget,
 } from "./values/past.ts";
+export type { Erasure, ErasureStep } from "./values/erasure.ts";
 export type {
   Diff,
   DiffAllOptions,

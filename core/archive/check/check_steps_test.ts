@@ -263,12 +263,15 @@ Deno.test("DailyCheck deletes a dropped database after the retention window, and
 });
 
 Deno.test("DailyCheck checks one database at a time, within a quarter of the request budget", async () => {
+  const stalled = await start();
+  const held = stalled.newCheck();
+  stalled.script.hold("unpack");
+  for (let i = 0; i < 2; i++) await stalled.work(held);
+  deepStrictEqual(stalled.script.take(/unpack/), ["unpack"]);
+
   const { node, script, clock, newCheck, work } = await start();
   node.filled("blog");
-  const [held, check] = [newCheck(), newCheck({}, 4)];
-  script.hold("unpack");
-  for (let i = 0; i < 2; i++) await work(held);
-  deepStrictEqual(script.take(/unpack/), ["unpack"]);
+  const check = newCheck({}, 4);
   await work(check);
   deepStrictEqual([script.take(/blog/), check.progress.running?.after], [[], 1]);
   await pass(clock, 60_000);

@@ -9,21 +9,13 @@ import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchivePeriods } from "../archive_options.ts";
 import { goneNames } from "../gone_names.ts";
 import { assertKeepsNewest } from "../invariants.ts";
-import { parseDroppedName, parseFileName, SNAPSHOT_LEVEL } from "../names.ts";
-import type { ObjectInfo } from "../object_store.ts";
 import type { CheckProgress, RunningCheck } from "../progress.ts";
 import { Backoff } from "../write/backoff.ts";
 import type { ArchiveLease } from "../write/archive_lease.ts";
 import type { DatabaseArchive } from "../write/database_archive.ts";
 import { RequestBudget } from "../write/request_budget.ts";
-import {
-  expiredFiles,
-  type Keeping,
-  type ListedFile,
-  needsSnapshot,
-  newestOf,
-  oldestKept,
-} from "./expired_files.ts";
+import { inDeletionOrder, listDirectory } from "./directory.ts";
+import { expiredFiles, type Keeping, needsSnapshot, newestOf, oldestKept } from "./expired_files.ts";
 import { findVerificationFailure, type VerifyDeps } from "./verify.ts";
 
 interface DailyCheckDeps extends VerifyDeps {
@@ -48,13 +40,6 @@ const ATTEMPTS_MAX = 3;
  * store still accepts lease renewals. The attempts take a few minutes in total.
  */
 const STORE_ATTEMPTS_MAX = 10;
-
-/** The archive's objects for one database name. */
-interface Directory {
-  readonly files: readonly ListedFile[];
-  /** The drop notes, each with the number of the last file before the drop. */
-  readonly drops: readonly (ObjectInfo & { readonly last: number })[];
-}
 
 /**
  * Runs a daily check that databases can be restored. Each check covers every changed database and a thirtieth
@@ -155,7 +140,7 @@ export class DailyCheck {
     await this.#deps.store.whenFree();
     this.#deps.lease.requireValid();
     try {
-      await work();
+      await this.#deps.archiveOf(name).alone(work);
       if (this.#failureCounts.delete(name)) this.#backoff.succeeded();
       return true;
     } catch (error) {
@@ -173,7 +158,7 @@ export class DailyCheck {
     const { pages, archiveOf } = this.#deps;
     const flaw = await findVerificationFailure(this.#deps, archiveOf(name), name);
     if (flaw === undefined) return;
-    const { files, drops } = await this.#list(name);
+    const { files, drops } = await listDirectory(this.#deps.store, name);
     const highest = Math.max(newestOf(files)?.last ?? 0, drops.at(-1)?.last ?? 0);
     await archiveOf(name).restartChain(() => pages.find(name), highest);
     this.#found(name, `was archived again, and earlier states may be lost: ${flaw}`);
@@ -191,7 +176,7 @@ export class DailyCheck {
 
   async #tidy(name: string): Promise<void> {
     const { pages, archiveOf } = this.#deps;
-    const { files, drops } = await this.#list(name);
+    const { files, drops } = await listDirectory(this.#deps.store, name);
     const keeping = this.#keeping;
     if (needsSnapshot(files, keeping)) {
       const state = await archiveOf(name).updateAndOpen(() => pages.find(name));
@@ -209,7 +194,7 @@ export class DailyCheck {
    */
   async #tidyGone(name: string): Promise<void> {
     const { pages, archiveOf, keepMs } = this.#deps;
-    const { files, drops } = await this.#list(name);
+    const { files, drops } = await listDirectory(this.#deps.store, name);
     const drop = drops.at(-1);
     // Write a drop note if none covers the newest file. A deposed leader may have uploaded that file after
     // the last note.
@@ -217,11 +202,7 @@ export class DailyCheck {
     if (
       drop === undefined || drop.writtenMs > this.#keeping.nowMs - keepMs || pages.find(name) !== undefined
     ) return;
-    // Delete snapshots first and drop notes last. After an interruption, every remaining snapshot then still
-    // has its later files, and the drop is still recorded.
-    const snapshots = files.filter(({ level }) => level === SNAPSHOT_LEVEL).map((file) => [file]);
-    const others = files.filter(({ level }) => level !== SNAPSHOT_LEVEL);
-    await archiveOf(name).remove([...snapshots, others, drops], true);
+    await archiveOf(name).remove(inDeletionOrder({ files, drops }), true);
   }
 
   /**
@@ -237,16 +218,6 @@ export class DailyCheck {
     const { clock, lease, keepMs, periods: { mergedKeepMs, checkMs } } = this.#deps;
     const { lastMs = 0 } = this.#running;
     return { nowMs: Math.min(clock.wallMs(), lease.storeMs, lastMs + 2 * checkMs), keepMs, mergedKeepMs };
-  }
-
-  async #list(name: string): Promise<Directory> {
-    const directory = { files: [] as ListedFile[], drops: [] as Directory["drops"][number][] };
-    for await (const object of this.#deps.store.list(`${name}/`)) {
-      const [file, last] = [parseFileName(object.name), parseDroppedName(object.name)];
-      if (file !== undefined) directory.files.push({ ...object, ...file });
-      if (last !== undefined) directory.drops.push({ ...object, last });
-    }
-    return directory;
   }
 }
 

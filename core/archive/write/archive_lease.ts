@@ -61,6 +61,8 @@ export class ArchiveLease {
   /** No file written so far contains a state later than this mark. */
   #reach: HistoryMark | undefined;
   #renewed: { readonly nowMs: Milliseconds; readonly wallMs: Milliseconds };
+  /** An earlier lease may be valid until this time. */
+  #othersUntilMs: Milliseconds = 0;
   #lastRenewal: Promise<unknown> = Promise.resolve();
   #isDoubted = false;
   #hasEnded = false;
@@ -83,6 +85,9 @@ export class ArchiveLease {
     const work = lease.wasEmptied ? { ...lease.progress, loss: { wallMs, text } } : lease.progress;
     // This note also signals to the previous leader that its lease is over.
     await lease.#note(work, admitted.notes);
+    if (admitted.notes.length > 0 || lease.wasEmptied) {
+      lease.#othersUntilMs = deps.clock.nowMs() + VALID * deps.leaseRenewalMs;
+    }
     if (!lease.hasEnded) deps.memory.conflict = undefined;
     return lease;
   }
@@ -111,6 +116,11 @@ export class ArchiveLease {
   /** Whether the lease is over. If so, everything cached under it is invalid and a new lease must be acquired. */
   get hasEnded(): boolean {
     return this.#hasEnded;
+  }
+
+  /** For how much longer a deposed leader may write, or 0. */
+  get othersMayWriteMs(): Milliseconds {
+    return Math.max(0, this.#othersUntilMs - this.#deps.clock.nowMs());
   }
 
   get isDue(): boolean {

@@ -9,6 +9,7 @@ import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchiveExecutors } from "../archive_executors.ts";
 import type { ArchiveOptions } from "../archive_options.ts";
+import { ArchiveEraser } from "../check/archive_eraser.ts";
 import { DailyCheck } from "../check/daily_check.ts";
 import { goneNames } from "../gone_names.ts";
 import type { ArchiveMemory } from "../history/archive_memory.ts";
@@ -51,6 +52,7 @@ export class ArchiveWriter {
   readonly lease: ArchiveLease;
   readonly backlog: Backlog;
   readonly check: DailyCheck;
+  readonly eraser: ArchiveEraser;
   readonly #deps: ArchiveWriterDeps;
   readonly #archives = new RecentMap<string, DatabaseArchive>(LIMITS.archivesKnownMax);
   readonly #lastStates: LastStates;
@@ -72,7 +74,9 @@ export class ArchiveWriter {
     if (lease.wasEmptied && loss !== undefined) events.event("archive_lost", { problem: loss.text });
     this.backlog = new Backlog({ ...deps, mayBegin, write }, { index, nowMs: completeMs });
     const archiveOf = (name: string): DatabaseArchive => this.#archiveOf(name);
-    this.check = new DailyCheck({ ...deps, archiveOf, foreignFiles: () => this.#foreignFiles() }, check);
+    const checking = { ...deps, archiveOf, foreignFiles: () => this.#foreignFiles() };
+    this.check = new DailyCheck(checking, check);
+    this.eraser = new ArchiveEraser({ ...checking, clusterHash: clusterHashOf(deps.clusterId) });
     this.#patrol = new Patrol({
       ...deps,
       periodMs: PATROL_PERIODS * periods.leaseRenewalMs,

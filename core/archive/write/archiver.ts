@@ -1,8 +1,9 @@
-import type { Milliseconds } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { ArchiveStatus } from "../../service/cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import { type ArchiveOptions, PERIODS } from "../archive_options.ts";
+import type { ArchiveEraser } from "../check/archive_eraser.ts";
 import { type AdmissionDeps, ArchiveAdmission, ArchiveInUse } from "./admission.ts";
 import { ArchiveWriter, type ArchiveWriterDeps } from "./archive_writer.ts";
 import { Backoff } from "./backoff.ts";
@@ -101,6 +102,11 @@ export class Archiver {
       if (this.archivedIndex >= publishedIndex) return;
       await sleep(clock, FLUSH_STEP_MS);
     }
+  }
+
+  /** Returns undefined unless the lease is fresh, and the archive is complete up to `index`. */
+  eraserFor(index: LogIndex): ArchiveEraser | undefined {
+    return this.#writer?.lease.isFresh && this.archivedIndex >= index ? this.#writer.eraser : undefined;
   }
 
   /** The archive is complete up to this index, as far as the current writer knows. */

@@ -162,7 +162,12 @@ Deno.test("Archiver writes a dropped database's last state, its drop note, and t
   const index = node.drop(database);
   node.filled("shop");
   await tick(100);
-  deepStrictEqual(script.take(/put shop/).map((call) => call.split("/")[1]), ["0000", "dropped", "0000"]);
+  deepStrictEqual(script.take(/put shop/).map((call) => call.split("/")[1]), [
+    "0000",
+    "dropped",
+    "0000",
+    "0009",
+  ]);
   deepStrictEqual([objects.header("2").index, objects.json(droppedName("shop", 2))?.index], [3, index]);
   deepStrictEqual([objects.pagesIn("3"), database.viewCount], [[1, 2, 3], 0]);
 });

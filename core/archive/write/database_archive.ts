@@ -86,6 +86,7 @@ export class DatabaseArchive {
   #newest: Newest | undefined;
   #windows: MergeWindows | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
+  #lastCheck: Promise<unknown> = Promise.resolve();
 
   constructor(deps: DatabaseArchiveDeps, name: string) {
     this.#deps = deps;
@@ -211,6 +212,13 @@ export class DatabaseArchive {
         await this.#deps.store.remove(objects.map(({ name }) => name));
       }
     });
+  }
+
+  /** Runs work that reads or deletes older files, after all such work before it. Uploads continue meanwhile. */
+  alone<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastCheck.then(work);
+    this.#lastCheck = result.catch(() => {});
+    return result;
   }
 
   #inTurn<Result>(call: () => Promise<Result>): Promise<Result> {
@@ -388,7 +396,9 @@ export class DatabaseArchive {
     const { last, timeMs, pageCount, pageSize } = header;
     const snapshot = { level: SNAPSHOT_LEVEL, first: 1, last, pages: "all", base: 0 } as const;
     const next = { level: 0, first: last, last };
-    if (!isIntact || before?.pageSize !== pageSize || standing === "replaced") {
+    // Another database of the same name gets a snapshot too, so that its predecessor can be erased.
+    const isSame = before?.pageSize === pageSize && before.databaseId === header.databaseId;
+    if (!isIntact || !isSame || standing === "replaced") {
       this.#windows = undefined;
       // Write a level-0 file as well as the snapshot. Writers claim every file number after 1 by creating its
       // level-0 file. Without that claim, two different states could get the same number.
@@ -409,7 +419,6 @@ export class DatabaseArchive {
 
   /** Returns the changed pages, or undefined if they are unknown. */
   #changedPages({ id }: Database, before: LtxHeader, header: LtxHeader): PageSet | undefined {
-    if (before.databaseId !== header.databaseId) return undefined;
     const changes = header.isRepeat
       ? { pages: new PageSet(), leastCount: Infinity }
       : this.#deps.changed.since(id, before.index);

@@ -102,7 +102,7 @@ Deno.test("DatabaseArchive writes all pages unless the previous file is known to
     const [standing, header, files, pages] of [
       ["own", {}, "2", [1, 2]],
       ["own", { index: 0 }, "2", ALL],
-      ["own", { databaseId: 9 }, "2", ALL],
+      ["own", { databaseId: 9 }, "2 9:1-2", ALL],
       ["own", { pageSize: 1_024 }, "2 9:1-2", ALL],
       ["unverified", {}, "2", ALL],
       ["inherited", { index: 99 }, "2", ALL],
@@ -228,7 +228,7 @@ Deno.test("DatabaseArchive rereads the previous header before a write if request
   await archive.update(() => undefined);
   await change();
   deepStrictEqual(script.take(/get|list/).map((call) => call.slice(0, 14)), ["get shop/0009/"]);
-  objects.setHeaders("2", { databaseId: 9 });
+  objects.setHeaders("2", { index: 0 });
   await change();
   deepStrictEqual([objects.pagesIn("3"), state.losses], [ALL, 0]);
   objects.deleteFiles("3");

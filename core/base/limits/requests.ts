@@ -115,6 +115,8 @@ export const REQUEST_LIMITS = {
   userCallBytesMax: 4 * MIB,
   /** Maximum size of a response that is stored under an idempotency key. */
   idempotencyAnswerBytesMax: 1 * MIB,
+  /** Maximum number of unfinished erasures, which the leader checks with every member, and of remembered drops. */
+  erasuresMax: 1_000,
   /** Maximum number of old responses that one write removes from their keys, so that it holds the write lock briefly. */
   omittedResponsesPerWriteMax: 1_000,
   /** Maximum length of a stored idempotency key. Over HTTP, the maximum is 255. */

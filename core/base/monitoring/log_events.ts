@@ -127,6 +127,9 @@ const DATABASES = {
   mount_started: ["info", "`walraft mount` became the owner of its databases."],
   mount_ended: ["info", "A mount's lease was released, expired, was canceled or could not be stored."],
   mount_recorded: ["info", "The databases or patterns of a mount with `--files` were recorded or changed."],
+  erasure_began: ["info", "An administrator began to erase a database's deleted data and history."],
+  erasure_blocked: ["warn", "A step of an erasure failed. `walraft erase --status` shows what is left."],
+  erasure_done: ["info", "Every member and the archive have confirmed an erasure."],
   database_unmarked: ["info", "An administrator allowed SQL writes to an externally written database."],
   indexes_rebuilt: [
     "info",

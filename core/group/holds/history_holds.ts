@@ -151,6 +151,23 @@ export class HistoryHolds {
     return this.#holds.get(name)?.filter(({ expiresMs }) => expiresMs === Infinity) ?? [];
   }
 
+  /**
+   * Describes the readers that have not read a change up to `index`, and so keep earlier states.
+   * @param only the name of one database; by default, the readers of all databases count
+   */
+  holdersBefore(index: LogIndex, only?: string): string[] {
+    const { clock, store } = this.#deps;
+    const holds = only === undefined ? [...this.#holds.values()].flat() : this.#holds.get(only) ?? [];
+    return holds
+      .filter(({ database, position, expiresMs }) =>
+        position !== undefined && expiresMs > clock.wallMs() &&
+        (store.find(database)?.feed.nextChange(position)?.index ?? Infinity) <= index
+      )
+      .map(({ database, name, expiresMs }) =>
+        `${expiresMs === Infinity ? `consumer ${name}` : "an embedded replica"} of ${database}`
+      );
+  }
+
   /** Returns the lag of every consumer. */
   lags(): (Hold & Lag)[] {
     const consumers = [...this.#holds.values()].flat().filter(({ expiresMs }) => expiresMs === Infinity);

@@ -32,6 +32,7 @@ Deno.test("every other change to a mounted database is rejected, and the owner i
       () => db.rollback({ to: "copy" }),
       () => client.database("copy").rollback({ to: "main" }),
       () => db.unmark(),
+      () => db.erase(),
       () => cluster.node(1).openPageWriter("main", { holder: "other", holdMs: CALL_MS, timeoutMs: CALL_MS }),
     ];
     for (const change of changes) await rejects(change, MOUNTED);
@@ -42,6 +43,7 @@ Deno.test("every other change to a mounted database is rejected, and the owner i
     match(await metrics.text(), /^walraft_mount_owner\{database="main",owner="web1"\} 1$/m);
     await file.release();
     await rejects(db.execute(INSERT), MARKED);
+    await rejects(db.erase(), MARKED);
     await rejects(db.transaction((tx) => tx.execute(INSERT)), MARKED);
     deepStrictEqual([await db.unmark(), await db.unmark()], [true, false]);
     await db.execute(INSERT);

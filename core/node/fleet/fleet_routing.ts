@@ -40,6 +40,8 @@ const HELD = [
   "openPageWriter",
   "clearMark",
   "resume",
+  "erase",
+  "erasure",
   "listConsumers",
   "acknowledge",
   "deleteConsumer",

@@ -125,6 +125,8 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   fenceMount: { need: "mount", revocation: "leader" },
   readMount: { need: "mount", revocation: "leader" },
   commitMount: { need: "mount", revocation: "leader" },
+  erase: { need: ["admin", "erase a database"], revocation: "first" },
+  erasure: { need: ["admin", "look up an erasure"], revocation: "first" },
   clearMark: { need: ["admin", "unmark a database"], revocation: "first" },
   metrics: { need: ["monitor", "read the metrics"], revocation: "local" },
   checkpoint: { need: ["admin", "run a checkpoint"], revocation: "first" },

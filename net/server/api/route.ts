@@ -28,6 +28,8 @@ export type RouteId =
   | "open_link"
   | "checkpoint"
   | "unmark"
+  | "erase"
+  | "erasure"
   | "activity"
   | "cancel"
   | "statistics"

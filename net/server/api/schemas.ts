@@ -252,6 +252,11 @@ export const RollbackRequestBody = z.strictObject({
   timeout_ms: TimeoutMs,
 });
 
+export const ErasureRequestBody = z.strictObject({
+  confirm: z.literal(true).describe("Confirms that all earlier restore points of the database will be lost"),
+  timeout_ms: TimeoutMs,
+});
+
 export const ResumeRequestBody = z.strictObject({
   confirm: z.boolean().default(false).describe(
     "Required if an end user's claim can select the database's name",
@@ -528,6 +533,7 @@ export const REQUEST_SCHEMAS = {
   DiffAllRequest: DiffAllRequestBody,
   RollbackRequest: RollbackRequestBody,
   ResumeRequest: ResumeRequestBody,
+  ErasureRequest: ErasureRequestBody,
   AddMemberRequest: AddMemberRequestBody,
   ChangeMemberRequest: ChangeMemberRequestBody,
   TransferRequest: TransferRequestBody,

@@ -1,0 +1,265 @@
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
+import { messageOf } from "../../base/thrown.ts";
+import { changeIndexOf } from "../../pages/file_shape.ts";
+import type { Erasure, ErasureStep } from "../../service/erasure.ts";
+import type { ArchiveService } from "../archive_service.ts";
+import type { GroupContext } from "../group_context.ts";
+import type { KnownMembers } from "../members/known_members.ts";
+import type { ReadPath } from "../reads/read_path.ts";
+import type { WritePath } from "../writes/write_path.ts";
+import {
+  addErasure,
+  type CleanRow,
+  type ErasureRow,
+  isClean,
+  markClean,
+  markDone,
+  scopeOf,
+  SELECT_ONE,
+  toErasures,
+} from "./erasure_table.ts";
+import { LeaderArchive } from "./leader_archive.ts";
+import { LocalErasures, type LocalErasuresDeps } from "./local_erasures.ts";
+import { requireRewritable, rewriteDatabase } from "./rewrite_database.ts";
+
+interface ErasuresDeps extends LocalErasuresDeps, Pick<GroupContext, "calls" | "nodeId"> {
+  readonly retainMs: Milliseconds;
+  readonly known: Pick<KnownMembers, "current" | "isSpare">;
+  readonly reads: Pick<ReadPath, "query" | "catchUp">;
+  readonly writes: WritePath;
+  readonly archive: Pick<ArchiveService, "archiver" | "status">;
+}
+
+/** What this leader knows about an erasure. */
+interface Progress {
+  readonly serial: number;
+  nextMs: Milliseconds;
+  failedRewrites: number;
+  database: ErasureStep;
+  archive: ErasureStep;
+}
+
+const DONE: ErasureStep = { state: "done" };
+const WAITING: ErasureStep = { state: "waiting" };
+const STEP_MS = 1_000;
+/** The pause after a failure, and between the looks at the members while their logs expire. */
+const PAUSE_MS = 30_000;
+/** Each attempt delays the database's other writes, so a rewrite that keeps failing waits for an administrator. */
+const REWRITES_MAX = 3;
+const REPORT_MS = 3_000;
+
+/** Runs on the leader. It begins erasures, and takes the unfinished ones further, one at a time. */
+export class Erasures {
+  readonly #deps: ErasuresDeps;
+  readonly local: LocalErasures;
+  readonly #archive: LeaderArchive | undefined;
+  #progress = new Map<string, Progress>();
+  #isWorking = false;
+
+  constructor(deps: ErasuresDeps) {
+    this.#deps = deps;
+    this.local = new LocalErasures(deps);
+    const { archiver } = deps.archive;
+    this.#archive = archiver && new LeaderArchive({ ...deps, archiver });
+  }
+
+  /** Records an erasure, unless the name's last one already covers everything. */
+  async begin(name: string, deadlineMs: Milliseconds): Promise<Erasure> {
+    const { clock, events, store, writes } = this.#deps;
+    if (name === SETTINGS_DATABASE) {
+      throw new NodeError("statement_refused", `Cannot erase ${name}: it holds the cluster's settings`);
+    }
+    const last = await this.#find(name, deadlineMs);
+    store.placements.requireServed(name);
+    const database = store.find(name);
+    const databaseId = database?.id ?? null;
+    if (database !== undefined) {
+      writes.catalog.fence.mounts?.requireUnmounted(name, "erase", true);
+      await requireRewritable(this.#deps, { name, databaseId });
+    }
+    const changedAt = database ? changeIndexOf(database) : await this.#dropIndex(name, last, deadlineMs);
+    if (last?.databaseId === databaseId && changedAt <= (last.index ?? 0)) return await this.#describe(last);
+
+    await writes.allowNewFormats("An erasure", deadlineMs);
+    await writes.catalog.create(SETTINGS_DATABASE, false, deadlineMs);
+    const [serial, beganMs] = [store.publishedIndex, Math.floor(clock.wallMs())];
+    const clean = database ? { index: null, cleanMs: null } : { index: changedAt, cleanMs: beganMs };
+    const scope = scopeOf(this.#deps);
+    await writes.changeSettings(
+      addErasure({ name, scope, serial, beganMs, databaseId, ...clean }),
+      deadlineMs,
+    );
+    const row = await this.#find(name, deadlineMs);
+    if (row === undefined) {
+      const limit = { name: "erasuresMax", value: LIMITS.erasuresMax };
+      const message =
+        `Cannot erase ${name}: ${limit.value} erasures are unfinished; wait until the Raft log has expired`;
+      throw new NodeError("queue_full", message, { limit });
+    }
+    events.event("erasure_began", { database: name });
+    return await this.#describe(row);
+  }
+
+  /** Returns null if no erasure of the name is on record. */
+  async status(name: string, deadlineMs: Milliseconds): Promise<Erasure | null> {
+    const row = await this.#find(name, deadlineMs);
+    return row === undefined ? null : await this.#describe(row);
+  }
+
+  /** Call on every tick of the leader. */
+  tick(): void {
+    const { clock } = this.#deps;
+    if (this.#isWorking) return;
+    const due = this.local.unfinished.filter((row) => this.#progressOf(row).nextMs <= clock.nowMs());
+    if (due.length === 0) return;
+    this.#isWorking = true;
+    void this.#advanceAll(due).finally(() => this.#isWorking = false);
+  }
+
+  onLeadershipLost(): void {
+    this.#progress = new Map();
+  }
+
+  async #advanceAll(rows: readonly ErasureRow[]): Promise<void> {
+    const { clock } = this.#deps;
+    const term = this.#progress;
+    for (const row of rows) {
+      const isCurrent = this.local.unfinished.some(({ name, serial }) =>
+        name === row.name && serial === row.serial
+      );
+      if (term !== this.#progress || !isCurrent) continue;
+      const progress = this.#progressOf(row);
+      // Only a write to the settings throws. The next look repeats it.
+      const pauseMs = await (isClean(row) ? this.#confirm(row, progress) : this.#rewrite(row, progress))
+        .catch(() => PAUSE_MS);
+      progress.nextMs = clock.nowMs() + pauseMs;
+    }
+  }
+
+  /** @returns the pause before the next step */
+  async #rewrite(row: ErasureRow, progress: Progress): Promise<Milliseconds> {
+    const { clock, writes } = this.#deps;
+    if (progress.database.state === "done") return STEP_MS;
+    try {
+      const index = await rewriteDatabase(this.#deps, row);
+      const marked = markClean(row, index, Math.floor(clock.wallMs()));
+      await writes.run(SETTINGS_DATABASE, [marked], clock.nowMs() + LIMITS.requestMsDefault);
+      progress.database = DONE;
+      return 0;
+    } catch (error) {
+      const isLast = ++progress.failedRewrites >= REWRITES_MAX;
+      progress.database = this.#blocked(row, messageOf(error) + (isLast ? "; run walraft erase again" : ""));
+      return isLast ? Infinity : progress.failedRewrites ** 2 * STEP_MS;
+    }
+  }
+
+  /** Erases the archive, and ends the erasure once all members have confirmed. Returns the pause before the next step. */
+  async #confirm(row: CleanRow, progress: Progress): Promise<Milliseconds> {
+    const { clock, events, writes } = this.#deps;
+    if (progress.archive.state !== "done") {
+      progress.archive = await this.#eraseArchive(row);
+      if (progress.archive.state !== "done") return progress.archive.state === "waiting" ? STEP_MS : PAUSE_MS;
+    }
+    if (!(await this.#describe(row)).isDone) return PAUSE_MS;
+    // A slow upload of a deposed leader may have arrived since the first deletion.
+    progress.archive = await this.#eraseArchive(row);
+    if (progress.archive.state !== "done") return PAUSE_MS;
+    await writes.run(SETTINGS_DATABASE, [markDone(row)], clock.nowMs() + LIMITS.requestMsDefault);
+    this.#progress.set(row.name, { ...progress, nextMs: Infinity });
+    events.event("erasure_done", { database: row.name });
+    return Infinity;
+  }
+
+  async #eraseArchive(row: CleanRow): Promise<ErasureStep> {
+    try {
+      return await this.#archive?.erase(row.name, row.index, row.databaseId === null) ?? DONE;
+    } catch (error) {
+      return this.#blocked(row, messageOf(error));
+    }
+  }
+
+  #blocked({ name }: ErasureRow, reason: string): ErasureStep {
+    this.#deps.events.event("erasure_blocked", { database: name, problem: reason });
+    return { state: "blocked", reason };
+  }
+
+  #progressOf({ name, serial }: ErasureRow): Progress {
+    let progress = this.#progress.get(name);
+    if (progress === undefined || progress.serial < serial) {
+      if (this.#progress.size > 2 * LIMITS.erasuresMax) this.#progress.clear();
+      progress = { serial, nextMs: 0, failedRewrites: 0, database: WAITING, archive: WAITING };
+      this.#progress.set(name, progress);
+    }
+    return progress;
+  }
+
+  /** Returns the index of the name's latest drop that this cluster has a record of. */
+  async #dropIndex(name: string, last: ErasureRow | undefined, deadlineMs: Milliseconds): Promise<LogIndex> {
+    const { store } = this.#deps;
+    const erased = last?.databaseId === null ? last.index! : 0;
+    const noted = await this.#archive?.dropIndex(name, store.publishedIndex, deadlineMs) ?? 0;
+    const index = Math.max(erased, noted, store.recentDrops.get(name) ?? 0);
+    if (index > 0) return index;
+    throw new NodeError(
+      "database_not_found",
+      `Cannot erase ${name}: it does not exist, and this cluster has no record of dropping it; check the name. ` +
+        "A dropped database leaves the Raft log within an hour after --retain in any case",
+    );
+  }
+
+  async #find(name: string, deadlineMs: Milliseconds): Promise<ErasureRow | undefined> {
+    const { clock, reads, writes } = this.#deps;
+    writes.log.requireLeadership();
+    await reads.catchUp(deadlineMs);
+    const query = {
+      database: SETTINGS_DATABASE,
+      sql: SELECT_ONE,
+      parameters: [name],
+      level: "stale",
+    } as const;
+    try {
+      const { fields } = await reads.query({ ...query, ...AS_ROWS, timeoutMs: deadlineMs - clock.nowMs() });
+      return toErasures(toRows(fields.bytes), this.#deps)[0];
+    } catch (error) {
+      if (isNothingSet(error)) return undefined;
+      throw error;
+    }
+  }
+
+  async #describe(row: ErasureRow): Promise<Erasure> {
+    const { known, retainMs } = this.#deps;
+    const progress = row.isDone ? { database: DONE, archive: DONE } : this.#progressOf(row);
+    const members = row.isDone || !isClean(row)
+      ? []
+      : await Promise.all(known.current.members.map(({ id }) => this.#ask(id, row)));
+    const archive = this.#archive && progress.archive;
+    const database = isClean(row) ? DONE : progress.database.state === "done" ? WAITING : progress.database;
+    const steps = [database, archive ?? DONE, ...members.flatMap(({ files, log }) => [files, log])];
+    return {
+      beganMs: row.beganMs,
+      isDropped: row.databaseId === null,
+      isDone: steps.every(({ state }) => state === "done"),
+      database,
+      archive,
+      members,
+      logExpiresMs: row.cleanMs === null ? undefined : row.cleanMs + retainMs + LIMITS.logExpiryMs,
+    };
+  }
+
+  async #ask(id: NodeId, { name, databaseId, index }: CleanRow): Promise<Erasure["members"][number]> {
+    const { calls, nodeId } = this.#deps;
+    const erased = { name, databaseId, index };
+    try {
+      return {
+        id,
+        ...await (id === nodeId ? this.local.report(erased) : calls.to(id, "erased", erased, REPORT_MS)),
+      };
+    } catch {
+      const step = { state: "blocked", reason: "it does not respond, and erases when it returns" } as const;
+      return { id, files: step, log: step };
+    }
+  }
+}

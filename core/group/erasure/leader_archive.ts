@@ -1,0 +1,49 @@
+import type { Archiver } from "../../archive/write/archiver.ts";
+import { sleep } from "../../base/async/sleep.ts";
+import { NodeError } from "../../base/errors.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { ArchiveStatus } from "../../service/cluster.ts";
+import type { ErasureStep } from "../../service/erasure.ts";
+
+interface LeaderArchiveDeps {
+  readonly archiver: Archiver;
+  readonly clock: Clock;
+  readonly archive: { readonly status: ArchiveStatus | undefined };
+}
+
+const POLL_MS = 100;
+
+/** Lets an erasure use the archive only while this cluster owns it, and once it is complete up to the erased index. */
+export class LeaderArchive {
+  readonly #deps: LeaderArchiveDeps;
+
+  constructor(deps: LeaderArchiveDeps) {
+    this.#deps = deps;
+  }
+
+  /** See `ArchiveEraser`. It first waits until the drops up to `index` are archived. */
+  async dropIndex(name: string, index: LogIndex, deadlineMs: Milliseconds): Promise<LogIndex> {
+    const { archiver, clock } = this.#deps;
+    while (clock.nowMs() < deadlineMs) {
+      this.#requireWorking();
+      const eraser = archiver.eraserFor(index);
+      if (eraser !== undefined) return await eraser.dropIndex(name);
+      await sleep(clock, POLL_MS);
+    }
+    throw new NodeError("timeout", `Cannot erase ${name}: the archive has not caught up; try again`);
+  }
+
+  /** See `ArchiveEraser`. */
+  async erase(name: string, index: LogIndex, isDropped: boolean): Promise<ErasureStep> {
+    this.#requireWorking();
+    return await this.#deps.archiver.eraserFor(index)?.erase(name, index, isDropped) ?? { state: "waiting" };
+  }
+
+  #requireWorking(): void {
+    const problem = this.#deps.archive.status?.problem;
+    if (problem !== undefined) {
+      throw new NodeError("archive_failed", `Cannot erase in the archive: ${problem}`);
+    }
+  }
+}

@@ -1,0 +1,76 @@
+/** The writes that leave no deleted data in a database's current state. None of them changes a row. */
+import { NodeError } from "../../base/errors.ts";
+import type { DatabaseId, LogIndex } from "../../base/ids.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { AS_ROWS, toRows } from "../../base/settings.ts";
+import { changeIndexOf } from "../../pages/file_shape.ts";
+import type { WriteResponse } from "../../service/sql.ts";
+import { quotedName } from "../../sql_text/table_references.ts";
+import type { GroupContext } from "../group_context.ts";
+import { oldestIn, omitResponses } from "../response_expiry.ts";
+import type { WritePath } from "../writes/write_path.ts";
+
+export interface RewriteDeps extends Pick<GroupContext, "clock" | "store"> {
+  readonly writes: Pick<WritePath, "write">;
+}
+
+interface Target {
+  readonly name: string;
+  readonly databaseId: DatabaseId | null;
+}
+
+/** Full-text indexes keep deleted words, and `sqlite_stat4` keeps samples of indexed values. */
+const TABLES_WITH_COPIES = `WITH shadows AS (SELECT name FROM pragma_table_list WHERE type = 'shadow')
+  SELECT name FROM pragma_table_list WHERE name = 'sqlite_stat4'
+    OR (type = 'virtual' AND (name || '_idx' IN shadows OR name || '_segdir' IN shadows))`;
+/** Each round removes a thousand responses, so only clients that keep adding them at that rate reach this. */
+const ROUNDS_MAX = 100_000;
+
+/** @throws NodeError if the database accepts no SQL writes, for example because it is mounted */
+export async function requireRewritable(deps: RewriteDeps, target: Target): Promise<void> {
+  await write(deps, target, omitResponses(0, 0), true);
+}
+
+/** Returns the index from which the database has no trace of what was deleted before the call. */
+export async function rewriteDatabase(deps: RewriteDeps, target: Target): Promise<LogIndex> {
+  const run = (sql: string): Promise<WriteResponse> => write(deps, target, { sql, parameters: [] });
+  for (let fromMs: number | undefined = 0, round = 0; fromMs !== undefined; round++) {
+    if (round === ROUNDS_MAX) throw new Error("responses are stored faster than they can be removed");
+    fromMs = oldestIn(await write(deps, target, omitResponses(fromMs, Number.MAX_SAFE_INTEGER)));
+  }
+  for (const [table] of toRows<readonly [string]>((await run(TABLES_WITH_COPIES)).fields.bytes)) {
+    const name = quotedName(table);
+    await run(
+      table === "sqlite_stat4" ? `DELETE FROM ${name}` : `INSERT INTO ${name} (${name}) VALUES ('optimize')`,
+    );
+  }
+  const { index } = await run("VACUUM");
+  return Math.min(index, changeIndexOf(deps.store.get(target.databaseId!) ?? replaced(target)));
+}
+
+function write(
+  { clock, store, writes }: RewriteDeps,
+  target: Target,
+  statement: { readonly sql: string; readonly parameters: string[] },
+  isDry = false,
+): Promise<WriteResponse> {
+  // The write is queued in the same turn, so it cannot reach a later database of that name.
+  if (store.findAtTip(target.name)?.id !== target.databaseId) replaced(target);
+  const timeoutMs = isDry ? LIMITS.requestMsDefault : LIMITS.requestMsMax;
+  const request = {
+    database: target.name,
+    statements: [statement],
+    timeoutMs,
+    mustExist: true,
+    ...AS_ROWS,
+  } as const;
+  return writes.write(
+    { ...request, kind: "execute", ...isDry && { isDry } },
+    clock.nowMs() + timeoutMs,
+    false,
+  );
+}
+
+function replaced({ name }: Target): never {
+  throw new NodeError("database_not_found", `${name} was dropped or replaced after the erasure began`);
+}

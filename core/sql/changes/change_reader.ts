@@ -72,7 +72,7 @@ const UNFINISHED_MAX = 4;
 
 /** Computes the row changes of one database. It keeps caches between calls, but never depends on them. */
 export class ChangeReader {
-  readonly #tablesByCookie = new RecentMap<number, readonly FeedTable[]>(2);
+  readonly #tablesByCookie = new RecentMap<string, readonly FeedTable[]>(2);
   readonly #hints: HolderHints = {};
   /** Kept while a difference is read in parts, so that each part need not read all changed pages. */
   readonly #unfinished = new RecentMap<string, TouchedTrees>(UNFINISHED_MAX);
@@ -83,9 +83,10 @@ export class ChangeReader {
       before: new BtreeFile(states.before?.pages ?? NO_PAGES),
       after: new BtreeFile(states.after.pages),
     };
+    const hasDocuments = task.detail === "stored" && task.tables !== undefined;
     const [older, newer] = selectTables(
-      this.#tablesOf(states.before, files.before),
-      this.#tablesOf(states.after, files.after),
+      this.#tablesOf(states.before, files.before, hasDocuments),
+      this.#tablesOf(states.after, files.after, hasDocuments),
       task.tables,
     );
     if (states.before !== undefined && !haveSameDefinitions(older, newer)) {
@@ -122,12 +123,12 @@ export class ChangeReader {
     return changed && findTouchedTrees(file, tables, changed, this.#hints);
   }
 
-  #tablesOf(state: DatabaseState | undefined, file: BtreeFile): readonly FeedTable[] {
+  #tablesOf(state: DatabaseState | undefined, file: BtreeFile, hasDocuments = false): readonly FeedTable[] {
     if (state === undefined || file.pageCount === 0) return [];
-    const cookie = schemaCookieOf(file.header);
-    const tables = this.#tablesByCookie.get(cookie) ??
-      state.inspect((database) => feedTables(database, file));
-    this.#tablesByCookie.set(cookie, tables);
+    const key = `${schemaCookieOf(file.header)} ${hasDocuments}`;
+    const tables = this.#tablesByCookie.get(key) ??
+      state.inspect((database) => feedTables(database, file, hasDocuments));
+    this.#tablesByCookie.set(key, tables);
     return tables;
   }
 }
@@ -222,11 +223,11 @@ function readRows(entries: readonly Entry[], states: ComparedStates, { encoding 
 /** Gives each change its position. `next` is set if some changes did not fit. */
 function placeChanges(
   entries: readonly Entry[],
-  { from, to, changesMax }: ChangesTask,
+  { from, to, changesMax, detail }: ChangesTask,
 ): { changes: PlacedChange[]; next?: ChangePlace } {
   const changes: PlacedChange[] = [];
   for (const { place, lookups } of entries) {
-    const all = lookups.flatMap(changesOf);
+    const all = lookups.flatMap((lookup) => changesOf(lookup, detail === "stored"));
     for (let at = place.skip; at < all.length; at++) {
       if (changes.length === changesMax) return { changes, next: { ...place, skip: at } };
       const position = formatPosition({ from, partial: { to, place: { ...place, skip: at + 1 } } });

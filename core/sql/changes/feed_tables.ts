@@ -25,17 +25,21 @@ const ROWID_NAMES = ["rowid", "_rowid_", "oid"];
 /** A value of the `hidden` column in `PRAGMA table_xinfo`. Records omit such columns. */
 const VIRTUAL_COLUMN = 2;
 const NEEDS_APPLICATION = /unknown function|no such (?:function|collation)/;
+const DOCUMENT_TABLE = /^(?!sqlite_).+_(?:content|docsize)$/is;
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
  * Returns the user's ordinary tables in root page order. It omits the tables whose rows SQL cannot look up:
  * those with a custom collation in the key or an unknown function in a virtual column, and those whose columns
  * hide every name of a rowid that is needed.
+ *
+ * @param hasDocuments whether to include the tables in which full-text indexes have a row for each document
  */
-export function feedTables(database: ComparedDatabase, file: BtreeFile): FeedTable[] {
+export function feedTables(database: ComparedDatabase, file: BtreeFile, hasDocuments: boolean): FeedTable[] {
   const roots = rootPages(database);
   return database.definitions()
-    .filter(({ type, name, isInternal }) => type === "table" && !isInternal && roots.has(name))
+    .filter(({ type, name }) => type === "table" && roots.has(name))
+    .filter(({ name, isInternal }) => !isInternal || (hasDocuments && DOCUMENT_TABLE.test(name)))
     .flatMap(({ name, sql }): FeedTable[] => {
       const root = roots.get(name)!;
       const { hasRowids } = file.page(root);

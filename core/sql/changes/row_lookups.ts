@@ -84,9 +84,15 @@ export function lookUp(
   return row.reduce<number>((sum, value, at) => sum + table.columns[at]!.length + sizeOf(value), 0);
 }
 
-/** Returns the changes of a key that was looked up on both sides. */
-export function changesOf(lookup: Lookup): RowChange[] {
+/**
+ * Returns the changes of a key that was looked up on both sides.
+ * @param byRowid whether a row with a new rowid counts as deleted and inserted
+ */
+export function changesOf(lookup: Lookup, byRowid: boolean): RowChange[] {
   const { table, key, has, rows: { before, after } } = lookup;
+  if (byRowid && table.hasRowids && has.before !== has.after) {
+    return [has.before ? { lookup, before: before! } : { lookup, after: after! }];
+  }
   if (after === undefined) return [{ lookup, before: before! }];
   // The row has another rowid now, and is reported with the entry that has that rowid.
   if (!has.after) return [];

@@ -31,6 +31,18 @@ const MAIL = [
   "CREATE TABLE u (id INTEGER PRIMARY KEY, mail UNIQUE ON CONFLICT REPLACE)",
   "INSERT INTO u VALUES (1, 'a'), (2, 'b')",
 ];
+const AREAS = [
+  "CREATE VIRTUAL TABLE r USING rtree(id, low, high)",
+  "INSERT INTO r SELECT id, id, id FROM ticket",
+  "CREATE TRIGGER ri AFTER INSERT ON ticket BEGIN INSERT INTO r VALUES (new.id, new.id, new.id); END",
+  "CREATE TRIGGER rd AFTER DELETE ON ticket BEGIN DELETE FROM r WHERE id = old.id; END",
+];
+const OWN_TEXT = [
+  "CREATE VIRTUAL TABLE f USING fts5(title)",
+  "INSERT INTO f (rowid, title) SELECT id, title FROM ticket",
+  "CREATE TRIGGER fi AFTER INSERT ON ticket BEGIN INSERT INTO f (rowid, title) VALUES (new.id, new.title); END",
+  "CREATE TRIGGER fd AFTER DELETE ON ticket BEGIN DELETE FROM f WHERE rowid = old.id; END",
+];
 const values = (
   rows: string,
 ): string[] => ["CREATE TABLE v (id INTEGER PRIMARY KEY, x)", `INSERT INTO v (x) VALUES ${rows}`];
@@ -140,6 +152,27 @@ const CASES: Readonly<Record<string, Case>> = {
     mistake: [GONE],
     refusal: /inserts or deletes, but not both/,
   },
+  "a search index that was also written directly": {
+    schema: SEARCH,
+    mistake: [GONE, "INSERT INTO search (search) VALUES ('delete-all')"],
+    refusal: /do not restore rows of search: search_docsize \(id = 3\), search_docsize \(id = 4\)$/,
+  },
+  "a search index with its own text": { schema: OWN_TEXT, mistake: [GONE], later: [NEW] },
+  "a search index whose text was also changed directly": {
+    schema: OWN_TEXT,
+    mistake: [GONE, "UPDATE f SET title = 'bed' WHERE rowid = 4"],
+    refusal: /do not restore rows of f: f_content \(id = 4\)$/,
+  },
+  "a search index that only the undo would write": {
+    schema: [
+      "CREATE VIRTUAL TABLE f USING fts5(x)",
+      "CREATE TRIGGER fu AFTER UPDATE ON ticket WHEN old.state = 'closed' BEGIN INSERT INTO f VALUES ('x'); END",
+    ],
+    mistake: [CLOSE],
+    refusal: /wrong number of rows in f: 4 instead of 0$/,
+  },
+  "a virtual table that cannot be checked": { schema: AREAS, mistake: [GONE], refusal: /rows of r cannot/ },
+  "a virtual table that is left": { schema: AREAS, mistake: [GONE], later: [NEW], leave: ["r"] },
   "a table that was altered since": {
     mistake: [GONE],
     later: ["ALTER TABLE ticket RENAME title TO old", "ALTER TABLE ticket ADD title"],
@@ -159,14 +192,28 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     mistake: [`DELETE FROM "k ""x" WHERE op IN (2, 3)`, `INSERT INTO "k ""x" VALUES ('A', 1)`],
   },
-  "a REPLACE, whose undo is an update": {
+  "hidden rowids that REPLACE changed or that were swapped": {
+    schema: [
+      "CREATE TABLE s (k TEXT COLLATE NOCASE PRIMARY KEY, v)",
+      "INSERT INTO s VALUES ('a', 1), ('b', 2), ('c', 3), ('d', 4), ('e', 5)",
+      "CREATE VIEW numbered AS SELECT rowid AS id, rowid || k AS line FROM s",
+      // The comparison covers virtual tables, but not views.
+      "CREATE VIRTUAL TABLE f USING fts5(line, content=numbered, content_rowid=id)",
+    ],
+    mistake: [
+      "REPLACE INTO s VALUES ('a', 9), ('b', 2), ('C', 3)",
+      "REPLACE INTO s (rowid, k, v) VALUES (4, 'e', 5), (5, 'd', 4)",
+    ],
+    later: [NEW],
+  },
+  "a changed key, whose undo is a delete and an insert": {
     schema: [
       "CREATE TABLE s (k TEXT PRIMARY KEY, v)",
       "INSERT INTO s VALUES ('a', 1)",
-      "CREATE TRIGGER su AFTER UPDATE ON s BEGIN INSERT INTO customer (name) VALUES (new.k); END",
+      "CREATE TRIGGER si AFTER INSERT ON s BEGIN INSERT INTO customer (name) VALUES (new.k); END",
     ],
-    mistake: ["REPLACE INTO s VALUES ('a', 2)"],
-    refusal: /su on s writes to customer/,
+    mistake: ["UPDATE s SET k = 'b'"],
+    refusal: /si on s writes to customer/,
   },
   "a left table whose trigger writes to a restored one": {
     schema: [

@@ -17,6 +17,7 @@ import { firstDifference, hasKeyword, readerOf, readSchema, type Schema, storedC
 import type { Step } from "./steps.ts";
 import { suspensionSteps } from "./triggers.ts";
 import { selectTables, type UndoChoices } from "./undo_choices.ts";
+import { shadowSteps, shadowTables } from "./virtual_tables.ts";
 
 export interface UndoPlan {
   readonly entry: LogEntry;
@@ -55,17 +56,22 @@ export async function planUndo(
   const { tables } = selectTables(summary, schema, current, choices);
   const references = await readReferences(read, index);
   const groups = await readGroups(database, index, { tables, schema, references }, options);
+  if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
   // The summary matches rows by rowid, and the feed by key. They can disagree on which triggers matter.
   const counts = countsOf(groups);
   const both = { ...summary, tables: [...tables, ...counts] };
-  const { suspended, written } = selectTables(both, schema, current, choices);
+  const { suspended, written, virtual } = selectTables(both, schema, current, choices);
+  const shadows = shadowTables(schema, virtual, summary.omitted);
+  const source = { tables: shadows, schema, references, firstNumber: groups.length };
+  const shadowGroups = await readGroups(database, index, source, options);
+  const shadowChecks = shadowSteps(shadows, shadowGroups);
   const rows = groups.map((group) => new RowSteps(group));
   const orphans = orphanSteps(current === schema ? references : await readReferences(read, now), written);
   const triggers = suspensionSteps(current, suspended);
   const hasConflictClause = ({ table }: ChangedRows): boolean =>
     schema.objects.some((each) => each.name === table && hasKeyword(each, "conflict"));
   const steps: Step[] = [
-    ...groups.flatMap((group) => group.finish()),
+    ...[...groups, ...shadowGroups].flatMap((group) => group.finish()),
     {
       rows:
         `SELECT 'version ' || schema_version FROM pragma_schema_version WHERE schema_version <> ${current.version}`,
@@ -74,6 +80,7 @@ export async function planUndo(
     ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true)),
     ...await reissueChecks(read, index, schema, references, groups),
     ...orphans.before,
+    ...shadowChecks.before,
     ...triggers.before,
     // This order frees unique values before they are needed.
     ...rows.flatMap((each) => each.deleteInserted()),
@@ -82,6 +89,7 @@ export async function planUndo(
     ...triggers.after,
     ...rows.map((each) => each.requireRestored()),
     ...orphans.after,
+    ...shadowChecks.after,
   ];
   const leftAlone = summary.omitted.flatMap((table) => SYSTEM_TABLE.exec(table)?.[1] ?? []);
   return { entry, tables: counts, leftAlone, steps };
@@ -105,10 +113,12 @@ function requireOneTransaction({ transactions }: LogEntry): void {
 async function readGroups(
   database: Database,
   index: number,
-  { tables, schema, references }: {
-    readonly tables: readonly TableCounts[];
+  { tables, schema, references, firstNumber = 0 }: {
+    readonly tables: readonly { readonly table: string }[];
     readonly schema: Schema;
     readonly references: readonly Reference[];
+    /** The number of the first temporary table. */
+    readonly firstNumber?: number;
   },
   options: CallOptions,
 ): Promise<ChangedRows[]> {
@@ -124,13 +134,12 @@ async function readGroups(
       for (const change of changes as unknown as StoredChange[]) {
         const keys = Object.keys(change.key);
         const id = [table, ...keys].join("\0");
-        if (!groups.has(id)) groups.set(id, new ChangedRows(facts, keys, groups.size));
+        if (!groups.has(id)) groups.set(id, new ChangedRows(facts, keys, firstNumber + groups.size));
         length += groups.get(id)!.add(change);
       }
       if (length > SQL_LENGTH_MAX) throw new UndoRefused("the changed rows exceed 256 MiB", ROLLBACK);
     }
   }
-  if (groups.size === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
   return [...groups.values()];
 }
 

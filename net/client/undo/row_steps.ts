@@ -89,8 +89,12 @@ export class RowSteps {
 
   /** Requires that every row is exactly as it was before the entry, whatever constraints and triggers did. */
   requireRestored(): Check {
+    const { temporary, keys } = this.#rows;
+    const key = keys.map((_, at) => `k${at}`).join(", ");
+    // A row that only got a new rowid was both deleted and inserted.
+    const isMoved = `(${key}) IN (SELECT ${key} FROM ${temporary} WHERE op = 'delete')`;
     return this.check(
-      `iif(op = 'insert', ${this.#exists("n")}, NOT ${this.#exists("o")})`,
+      `iif(op = 'insert', ${this.#exists("n")} AND NOT ${isMoved}, NOT ${this.#exists("o")})`,
       `a unique constraint or a trigger prevents restoring rows of ${this.#rows.table}`,
     );
   }

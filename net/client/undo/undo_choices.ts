@@ -18,13 +18,22 @@ export interface UndoChoices {
   readonly wholeEntry?: boolean | undefined;
 }
 
-/** Chooses the tables to restore. `written` has every table that the undo or its triggers write, in lowercase. */
+export interface Selection {
+  readonly tables: readonly TableCounts[];
+  readonly suspended: ReadonlySet<SchemaObject>;
+  /** Every table that the undo or its triggers write, in lowercase. */
+  readonly written: ReadonlySet<string>;
+  /** The selected virtual tables that triggers must restore, in lowercase. */
+  readonly virtual: ReadonlySet<string>;
+}
+
+/** Chooses the tables to restore. */
 export function selectTables(
   summary: EntrySummary,
   schema: Schema,
   current: Schema,
   choices: UndoChoices,
-): { tables: TableCounts[]; suspended: ReadonlySet<SchemaObject>; written: Set<string> } {
+): Selection {
   const [only, leave, restore] = [choices.tables, choices.leave, choices.restore].map((names = []) => {
     const unknown = names.find((name) =>
       !schema.objects.some(({ table }) => foldCase(table) === foldCase(name))
@@ -53,5 +62,6 @@ export function selectTables(
       `the entry changed ${unreadable} without a trigger, and the change feed lacks that table's rows`;
     throw new UndoRefused(reason, [{ option: "leave", table: unreadable }, ...ROLLBACK]);
   }
-  return { tables, suspended, written: new Set([...names, ...maintained]) };
+  const virtual = new Set([...maintained].filter(isSelected));
+  return { tables, suspended, written: new Set([...names, ...maintained]), virtual };
 }

@@ -486,7 +486,8 @@ export const ChangesQuery = TimeoutQuery.extend({
   ),
   detail: z.enum(["summary", "stored"]).optional().describe(
     "summary returns the fields tables and omitted instead of rows. stored adds the hidden rowid of each deleted " +
-      "row, and returns text that is not valid UTF-8 as an object whose field text has the bytes.",
+      "row, and returns text that is not valid UTF-8 as an object whose field text has the bytes. A row with a " +
+      "new rowid is then deleted and inserted, and table can name a full-text index's _content and _docsize tables.",
   ),
 });
 

@@ -1,0 +1,75 @@
+/**
+ * Checks that triggers reverse an entry's changes to virtual tables. They do not if the entry also wrote to one
+ * directly, for example. An FTS5 index has an ordinary table with a row for each document, which can be compared.
+ */
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
+import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
+import { quoteName } from "../../common/value_text.ts";
+import type { ChangedRows } from "./changed_rows.ts";
+import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
+import { RowSteps } from "./row_steps.ts";
+import type { Schema } from "./schema.ts";
+import type { Step } from "./steps.ts";
+
+/** The table in which a full-text index stores the text or the length of each document. */
+export interface ShadowTable {
+  readonly table: string;
+  readonly owner: string;
+}
+
+/**
+ * @param owners the lowercase names of the virtual tables that triggers must restore
+ * @param changed the tables that the entry changed, and that the change feed omits
+ * @throws UndoRefused
+ */
+export function shadowTables(
+  { objects }: Schema,
+  owners: ReadonlySet<string>,
+  changed: readonly string[],
+): ShadowTable[] {
+  const virtual = objects.filter(({ type, name }) => type === "virtual" && owners.has(foldCase(name)));
+  return virtual.flatMap(({ name: owner, sql }) => {
+    const { module, options } = virtualTableOf(sql)!;
+    const content = options.get("content");
+    const table = `${owner}_${content === undefined ? "content" : "docsize"}`;
+    // A contentless index has no text to compare, and no table that defines it.
+    if (module === "fts5" && content !== "" && objects.some(({ name }) => name === table)) {
+      return { table, owner };
+    }
+    if (!changed.includes(owner)) return [];
+    const reason = `the rows of ${owner} cannot be checked, so a direct write to it would not be undone`;
+    throw new UndoRefused(reason, remediesFor(owner));
+  });
+}
+
+/**
+ * Returns the steps to run before and after the changes.
+ * @param groups the entry's changes to the shadow tables
+ */
+export function shadowSteps(
+  shadows: readonly ShadowTable[],
+  groups: readonly ChangedRows[],
+): { before: Step[]; after: Step[] } {
+  const [before, after]: [Step[], Step[]] = [[], []];
+  for (const [at, { table, owner }] of shadows.entries()) {
+    const remedies = remediesFor(owner);
+    const group = groups.find((each) => each.table === table);
+    if (group !== undefined) {
+      const problem = `triggers do not restore rows of ${owner}`;
+      after.push({ ...new RowSteps(group).requireRestored(), problem, remedies });
+    }
+    const count = `(SELECT count(*) FROM main.${quoteName(table)})`;
+    const added = group === undefined ? 0 : group.counts.deleted - group.counts.inserted;
+    before.push({ sql: `CREATE TABLE temp.undo_count_${at} AS SELECT ${count} + ${added} AS n` });
+    after.push({
+      rows: `SELECT ${count} || ' instead of ' || n FROM temp.undo_count_${at} WHERE n <> ${count}`,
+      problem: `triggers would leave the wrong number of rows in ${owner}`,
+      remedies,
+    });
+  }
+  return { before, after };
+}
+
+function remediesFor(table: string): Remedy[] {
+  return [{ option: "leave", table }, ...ROLLBACK];
+}

@@ -20,6 +20,8 @@ const DELIMITER_NAMES: Readonly<Record<string, string>> = { none: "", tab: "\t" 
 const TITLE_TEXT = /^\s*(?:#|\/\/)|:|\S\s+\S+\s+\S|\S\s+\d/;
 /** Matches common labels for a totals row. */
 export const TOTAL = /^\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|somme|suma|totale|итого)[\s:]*$/iu;
+/** Matches common placeholders for a missing value. */
+const MISSING = /^\s*(?:#?n\/?a|nan|null|none|\\N|[-?.]+)\s*$/i;
 /** The maximum number of title or blank rows above a table. Further rows are treated as data. */
 const TITLE_ROWS_MAX = 20;
 
@@ -198,7 +200,8 @@ function findHeader(
 ): Header {
   const width = usualWidth(all);
   const start = findStart(all, above, options, guessed);
-  const { skip, question = askTotal(all.slice(above, skip), above) } = start;
+  const { skip, question = askLaterHeader(all, skip, options) ?? askTotal(all.slice(above, skip), above) } =
+    start;
   const notes = all.slice(above, skip).flatMap((row, i) =>
     isBlank(row)
       ? []
@@ -306,6 +309,40 @@ function askSkip(row: readonly Cell[], rowNumber: number): Question {
   };
 }
 
+/** Raises a question if the header may come later, after a title or total that is as wide as the table. */
+function askLaterHeader(
+  all: readonly (readonly Cell[])[],
+  skip: number,
+  options: ReadOptions,
+): Question | undefined {
+  const [first = [], ...below] = all.slice(skip);
+  if (options.skip !== undefined || options.header !== undefined || first.length < 2) return undefined;
+  const isData = judgeHeader(first, below.filter((row) => !isBlank(row))) === false;
+  const isName = (cell: Cell): boolean => (shapeOfCell(cell) & SHAPE.text) !== 0 && !MISSING.test(cell!);
+  const at = below.slice(0, TITLE_ROWS_MAX).findIndex((row, i) => {
+    const isRepeated = row.every((cell, column) => cell === first[column]);
+    if (isRepeated || row.length < first.length || !row.every(isName)) return false;
+    if (namesColumns(row, options.target)) return true;
+    const rest = below.slice(i + 1);
+    const namesValues = row.some((_, column) => isTypedColumn(rest, column));
+    // A table with a header may have text in a column of numbers, so only a blank row suggests a later start.
+    if (!isBlank(below[i - 1] ?? first)) return isData && namesValues;
+    return namesValues || first.some(isTyped) || valuesOf(first) < row.length;
+  });
+  if (at < 0) return undefined;
+  const titles = skip + at + 1;
+  return {
+    option: "skip",
+    text: `row ${titles + 1} may be the header, below a title or total: ${
+      JSON.stringify(firstOf(below[at]!))
+    }`,
+    choices: [
+      { value: String(skip), meaning: `the table starts at row ${skip + 1}` },
+      { value: String(titles), meaning: `the rows above row ${titles + 1} are skipped` },
+    ],
+  };
+}
+
 /** Raises a question if the rows that would be skipped as titles include a total. */
 function askTotal(titles: readonly (readonly Cell[])[], above: number): Question | undefined {
   const at = titles.findIndex((row) => TOTAL.test(firstOf(row)) && row.some(isTyped));
@@ -323,7 +360,7 @@ function askTotal(titles: readonly (readonly Cell[])[], above: number): Question
  */
 function isAboveTable(row: readonly Cell[], below: readonly (readonly Cell[])[], width: number): boolean {
   if (valuesOf(row) <= width / 2) return below.some((each) => valuesOf(each) > width / 2);
-  const [next = [], ...others] = below;
+  const [next = [], ...others] = below.filter((each) => !isBlank(each));
   const isGroup = valuesOf(row) < valuesOf(next) && next.every((cell) => shapeOfCell(cell) & SHAPE.text);
   return isGroup && judgeHeader(next, others) === true && others.some((each) => each.some(isTyped));
 }

@@ -241,3 +241,29 @@ Deno.test("a title, empty rows and another delimiter change no row, and a total 
   assert.equal((await read(above)).asks, "skip");
   assert.equal((await read(above, { skip: 1 })).asks, "");
 });
+
+Deno.test("a header below rows that look like a table is not loaded as data without a question", async () => {
+  const [typed, text] = [
+    "name,n,unit\nAnn,1,kg\nBob,2,g\nCy,3,g\n",
+    "name,city,unit\nAnn,Rome,kg\nBob,Oslo,g\n",
+  ];
+  const cases = [
+    ...["Total,3,\n\n", "Total,3,kg\n", "Rows,3,x\nTotal,6,kg\n,,\n", "Sales,by,region\n\n"].map((
+      top,
+    ) => [top, typed]),
+    ...["Total,3,\n\n", "Sales,by region,\n\n"].map((top) => [top, text]),
+  ] as [string, string][];
+  for (const [top, table] of cases) {
+    assert.equal((await read(top + table)).asks, "skip", top);
+    assert.deepEqual(await read(top + table, { skip: top.split("\n").length - 1 }), await read(table), top);
+  }
+  assert.equal((await read(`Sales,2024,\n\n${typed}`)).rows, (await read(typed)).rows);
+  const clear = [
+    "Ann,1\nBob,NA\nCy,2\n",
+    "name,n\nAnn,many\nBob,1\nCy,2\n",
+    "name,n\n\nAnn,n/a\nBob,1\nCy,2\n",
+  ];
+  for (const content of [...clear, "name,city\n\nAnn,Rome\n\nBob,Oslo\n"]) {
+    assert.equal((await read(content)).asks, "", content);
+  }
+});

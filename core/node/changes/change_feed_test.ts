@@ -158,12 +158,15 @@ Deno.test("a long poll ends at a write, at its time limit, and when the node sto
     strictEqual((await (await stopped).json()).error.code, "stopping");
   }));
 
-Deno.test("an event stream whose URL has an outdated history ID resets only once", () =>
+Deno.test("event IDs have the history ID unless the URL does, so a stream resets exactly once", () =>
   withCluster(1, async ({ db, cluster }, start) => {
-    const read = async (headers: Record<string, string>): Promise<{ id: string; reset?: string }> => {
+    const read = async (
+      headers: Record<string, string>,
+      query = `after=${start}&history=old`,
+    ): Promise<{ id: string; history: string; reset?: string }> => {
       const stop = new AbortController();
       const init = { headers: { accept: "text/event-stream", ...headers }, signal: stop.signal };
-      const { body } = await httpOf(cluster)(`after=${start}&history=old`, init);
+      const { body } = await httpOf(cluster)(query, init);
       for await (const text of body!.pipeThrough(new TextDecoderStream())) {
         const [, id, data] = /id: (.*)\ndata: (.*)\n/.exec(text) ?? [];
         if (id === undefined) continue;
@@ -178,6 +181,14 @@ Deno.test("an event stream whose URL has an outdated history ID resets only once
     const second = await read({ "last-event-id": first.id });
     strictEqual(second.reset, undefined);
     strictEqual((await read({ "last-event-id": second.id })).reset, undefined);
+    strictEqual((await read({}, `after=${start}`)).id, second.id);
+    strictEqual(
+      `${(await read({}, `after=${start}&history=${second.history}`)).id}@${second.history}`,
+      second.id,
+    );
+    strictEqual((await read({ "last-event-id": `${start}@old` }, "")).reset, "replaced");
+    strictEqual((await read({}, `after=${second.id}`)).reset, undefined);
+    strictEqual((await read({}, `after=${start}@old`)).reset, "replaced");
   }));
 
 Deno.test("an event stream follows changes, and resumes at Last-Event-ID", () =>
@@ -190,9 +201,12 @@ Deno.test("an event stream follows changes, and resumes at Last-Event-ID", () =>
       headers: { ...headers, "last-event-id": first.position },
     });
     const [, id, data] = /id: (.*)\ndata: (.*)\n\n$/.exec(await resumed.text())!;
-    deepStrictEqual([id, JSON.parse(data!).changes.map(({ key }: { key: object }) => key)], [`${index}`, [{
-      id: 2,
-    }]]);
+    deepStrictEqual([id, JSON.parse(data!).changes.map(({ key }: { key: object }) => key)], [
+      `${index}@${first.history}`,
+      [{
+        id: 2,
+      }],
+    ]);
     const stop = new AbortController();
     const { body } = await get("", { headers, signal: stop.signal });
     await db.execute("DELETE FROM t WHERE id = 1");

@@ -413,6 +413,8 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
   );
   const shell = options(SHELL, "shell --url a:1,b:2 -c SELECT --database db --mode csv");
   assert.deepEqual(shell, {
+    databases: [],
+    hasLevel: false,
     urls: ["a:1", "b:2"],
     token: undefined,
     authority: undefined,

@@ -55,13 +55,11 @@ export async function eachDatabase<Result>(
   client: Client,
   databases: string | readonly string[],
   verb: string,
-  { concurrency = CONCURRENCY_DEFAULT, onPatterns, ...call }: EachDatabaseOptions,
+  { concurrency: given, onPatterns, ...call }: EachDatabaseOptions,
   work: DatabaseWork<Result>,
   onOutcome: (outcome: DatabaseOutcome<Result>, left: number) => void,
 ): Promise<void> {
-  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
-    throw invalidArgument(`concurrency must be an integer from 1 to ${CONCURRENCY_MAX}, not ${concurrency}`);
-  }
+  const concurrency = concurrencyOf(given);
   const patterns = [databases].flat() as string[];
   const named = new Set(patterns.filter((pattern) => !pattern.includes("*")));
   let names = [...named];
@@ -86,7 +84,7 @@ export async function eachDatabase<Result>(
         const error = thrown as Error;
         errors.push(new Error(`${database}: ${error.message}`, { cause: error }));
         onOutcome({ database, error }, names.length - next);
-        if (isWalraftError(error) && CLUSTER_WIDE_CODES.has(error.code)) isStopped = true;
+        if (isClusterWide(error)) isStopped = true;
       }
       if (call.signal?.aborted) isStopped = true;
     }
@@ -98,16 +96,24 @@ export async function eachDatabase<Result>(
   if (!isStopped && errors.length === 0) await addMatches();
   await Promise.all(Array.from({ length: concurrency }, proceed));
   call.signal?.throwIfAborted();
-  if (errors.length > 0) throw failure(verb, errors, names.length - next);
+  if (errors.length === 0) return;
+  const failures = describeFailures(verb, errors, names.length - next);
+  throw new AggregateError(errors, `${failures}\nFix the cause and ${verb} again; completed work is kept`);
 }
 
-function failure(verb: string, errors: readonly Error[], notTried: number): AggregateError {
+/** Validates the option and applies its default. */
+export function concurrencyOf(concurrency: number = CONCURRENCY_DEFAULT): number {
+  if (Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= CONCURRENCY_MAX) return concurrency;
+  throw invalidArgument(`concurrency must be an integer from 1 to ${CONCURRENCY_MAX}, not ${concurrency}`);
+}
+
+export function isClusterWide(error: unknown): boolean {
+  return isWalraftError(error) && CLUSTER_WIDE_CODES.has(error.code);
+}
+
+export function describeFailures(verb: string, errors: readonly Error[], notTried: number): string {
   const named = errors.slice(0, NAMED_MAX).map(({ message }) => `\n  ${message}`).join("");
   const more = errors.length > NAMED_MAX ? `\n  and ${errors.length - NAMED_MAX} more` : "";
   const left = notTried === 0 ? "" : `, and ${notTried} were not tried`;
-  return new AggregateError(
-    errors,
-    `Cannot ${verb} ${errors.length} of the databases${left}:${named}${more}\n` +
-      `Fix the cause and ${verb} again; completed work is kept`,
-  );
+  return `Cannot ${verb} ${errors.length} of the databases${left}:${named}${more}`;
 }

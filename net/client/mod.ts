@@ -19,6 +19,7 @@ export type { Fetch } from "./calls/runtime.ts";
 export type { Migration } from "./migrate.ts";
 export type { PatternReport } from "./database_patterns.ts";
 export type { DatabaseMigration, MigrateAllOptions } from "./migrate_all.ts";
+export type { DatabaseRows, QueryAllOptions } from "./query_all.ts";
 export { type BranchResult, Database, type RestoreSource, type SqlDatabase } from "./database.ts";
 export type { ModuleCallOptions, PrintOptions, UnknownModule } from "./module_calls.ts";
 export type { ModuleCalls } from "./procedures/procedure_types.ts";

@@ -9,7 +9,8 @@ const REDRAW_MS = 100;
 export class ProgressBar implements Disposable {
   readonly #output: Output;
   readonly #label: string;
-  readonly #bytesTotal: number | undefined;
+  readonly #total: number | undefined;
+  #format: (amount: number) => string = formatBytes;
   readonly #nowMs: () => number;
   readonly #startMs: number;
   #lastDrawMs = Number.NEGATIVE_INFINITY;
@@ -24,30 +25,35 @@ export class ProgressBar implements Disposable {
   ) {
     this.#output = output;
     this.#label = label;
-    this.#bytesTotal = bytesTotal;
+    this.#total = bytesTotal;
     this.#nowMs = nowMs;
     this.#startMs = nowMs();
   }
 
-  /** @param bytes the total transferred so far */
-  update(bytes: number): void {
+  /** Returns a bar that counts databases. Pass their total to `update`. */
+  static ofDatabases(output: Output, label: string): ProgressBar {
+    const bar = new ProgressBar(output, label, undefined);
+    bar.#format = String;
+    return bar;
+  }
+
+  /** @param done the bytes or databases so far */
+  update(done: number, total: number | undefined = this.#total): void {
     const nowMs = this.#nowMs();
     if (!this.#output.isErrorTerminal || nowMs - this.#lastDrawMs < REDRAW_MS) return;
     this.#lastDrawMs = nowMs;
-    const rate = bytes / Math.max(0.001, (nowMs - this.#startMs) / 1_000);
-    const line = `${this.#label} ${this.#progress(bytes)}  ${formatBytes(Math.round(rate))}/s`;
+    const rate = done / Math.max(0.001, (nowMs - this.#startMs) / 1_000);
+    const line = `${this.#label} ${this.#progress(done, total)}  ${this.#format(Math.round(rate))}/s`;
     this.#output.stderr(`\r${line.padEnd(this.#lineLength)}`);
     this.#lineLength = line.length;
   }
 
-  #progress(bytes: number): string {
-    if (this.#bytesTotal === undefined) return formatBytes(bytes);
-    const share = this.#bytesTotal === 0 ? 1 : Math.min(1, bytes / this.#bytesTotal);
+  #progress(done: number, total: number | undefined): string {
+    if (total === undefined) return this.#format(done);
+    const share = total === 0 ? 1 : Math.min(1, done / total);
     const filled = Math.round(share * BAR_WIDTH);
     return `[${"#".repeat(filled)}${".".repeat(BAR_WIDTH - filled)}] ` +
-      `${String(Math.floor(share * 100)).padStart(3)} %  ${formatBytes(bytes)} of ${
-        formatBytes(this.#bytesTotal)
-      }`;
+      `${String(Math.floor(share * 100)).padStart(3)} %  ${this.#format(done)} of ${this.#format(total)}`;
   }
 
   /** Erases the bar so that later output starts on an empty line. */

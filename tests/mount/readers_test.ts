@@ -28,6 +28,8 @@ interface Line {
   readonly time: number;
   /** When the connection was opened. */
   readonly opened: number;
+  /** When the line was written. */
+  readonly noted: number;
   readonly count: number;
   readonly token: string;
   readonly digest: string;
@@ -39,6 +41,10 @@ interface Line {
 interface Crash {
   readonly directory: string;
   readonly time: number;
+  /** When the mount was last known to run. */
+  readonly from: number;
+  /** When another mount had started in the directory. */
+  until: number;
 }
 
 /** Returns what is wrong with one database's log. */
@@ -57,12 +63,18 @@ function problemsIn(lines: readonly Line[], crashes: readonly Crash[]): string[]
   const hasCrashed = ({ name, directory, opened, time }: Line) =>
     name === "wal" &&
     crashes.some((crash) => crash.directory === directory && opened < crash.time && crash.time < time);
+  // Until the next mount, a connection to the plain file cannot see the journal of an unfinished commit.
+  const isUnprotected = ({ name, directory, time, noted }: Line) =>
+    name === "delete" &&
+    crashes.some((crash) => crash.directory === directory && crash.from < noted && time < crash.until);
   const describe = (problem: string) => (line: Line) =>
     `${problem}: ${JSON.stringify({ ...line, tokens: undefined })}`;
   return [
     ...[final!].filter((line) => line.message !== "ok" || !isCommitted(line)).map(describe("corrupt")),
     ...acknowledged.filter((line) => !isCommitted(line)).map(describe("lost")),
-    ...of("read", "backup").filter((line) => !isCommitted(line)).map(describe("never committed")),
+    ...of("read", "backup").filter((line) => !isCommitted(line) && !isUnprotected(line)).map(
+      describe("never committed"),
+    ),
     ...of("read", "backup").filter((line) => isOutdated(line) && !hasCrashed(line)).map(describe("outdated")),
   ];
 }
@@ -108,14 +120,20 @@ async function soak(seed: number) {
     const running = mounts.get(directory);
     if (running === undefined) {
       mounts.set(directory, start(directory));
+      const earlier = crashes.filter((crash) => crash.directory === mounts.get(directory)!.directory);
+      const started = mounts.get(directory)!.logged(/Mounted|Waiting as a standby/).then(() => {
+        for (const crash of earlier) crash.until = Math.min(crash.until, Date.now() / 1_000);
+      });
       // Some are stopped while they start.
-      if (random.chance(0.8)) await mounts.get(directory)!.logged(/Mounted|Waiting as a standby/);
+      if (random.chance(0.8)) await started;
+      else started.catch(() => {});
     } else {
       ok(!/Cannot mount|Traceback/.test(running.log), running.log);
       const signal = random.chance(0.25) ? "SIGKILL" : "SIGTERM";
+      const from = Date.now() / 1_000;
       await running.stop(signal);
       if (signal === "SIGKILL" && /Mounted/.test(running.log)) {
-        crashes.push({ directory: running.directory, time: Date.now() / 1_000 });
+        crashes.push({ directory: running.directory, time: Date.now() / 1_000, from, until: Infinity });
       }
       mounts.delete(directory);
     }

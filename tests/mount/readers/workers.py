@@ -27,7 +27,8 @@ if int(uid) != os.getuid():
 
 
 def note(kind, name, **fields):
-    os.write(log, json.dumps({"kind": kind, "name": name, "directory": directory, **fields}).encode() + b"\n")
+    line = {"kind": kind, "name": name, "directory": directory, "noted": time.time(), **fields}
+    os.write(log, json.dumps(line).encode() + b"\n")
 
 
 def connect(path, mode):

@@ -114,7 +114,7 @@ Deno.test("a generation ends after about 16 MiB, at the same transaction for eve
   const [eager, late] = [await Replica.open(cluster), await Replica.open(cluster)];
   const first = eager.generation;
   for (let i = 0; i < 5; i++) {
-    await cluster.execute(`REPLACE INTO t (rowid, v) VALUES (1, randomblob(${4.5 * MIB}))`);
+    await cluster.execute(`INSERT INTO t (v) VALUES (randomblob(${4.5 * MIB}))`);
     if (i >= 2) await eager.sync(1);
   }
   await late.sync(1);

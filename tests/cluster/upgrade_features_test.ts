@@ -2,7 +2,7 @@
  * Tests a rolling upgrade from the last release. Before the upgrade, the release's CLI and client create
  * modules, jobs, branches and an archive.
  */
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { archived, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
 import { LAST_RELEASE, type Release, testReleases } from "./older_program.ts";
@@ -55,12 +55,14 @@ async function upgrade({ directory, program: older }: Release): Promise<void> {
   await Deno.writeTextFile(`${work.path}/orders.ts`, MODULE);
   await run(older, "deploy", `${work.path}/orders.ts`, "--database", "shop");
 
-  const client: OlderClient = (await import(`${directory}/net/client/mod.ts`)).connect(urls);
+  const olderConnect = (await import(`${directory}/net/client/mod.ts`)).connect;
+  const client: OlderClient = olderConnect(urls);
   const shop = client.database("shop");
   const load = startLoad(shop);
   const copies = new Map<string, unknown>();
-  const branch = async (name: string) => {
-    const { database } = await shop.branch(name);
+  const branch = async (name: string, through = urls) => {
+    await olderConnect(through).database("shop").branch(name);
+    const database = client.database(name);
     await database.execute("DELETE FROM sale WHERE id = 1");
     await database.execute(`CALL modules.remove('{"name":"orders"}')`);
     copies.set(name, await database.first(SALES));
@@ -86,7 +88,11 @@ async function upgrade({ directory, program: older }: Release): Promise<void> {
           async () => (await leader.request("POST", "/v1/cluster/transfer", { to })).status === 200,
         );
         await load.step();
-        await branch(`during-${i}-${leader.name}`);
+        const branching = branch(`during-${i}-${leader.name}`, [leader.url]);
+        // An upgraded leader pauses a branch, which older nodes cannot store.
+        if (leader === node && i < 2) {
+          await rejects(branching, /requires this version of walraft on every node/);
+        } else await branching;
         await archived(connect(urls), storeAt(archive));
       }
     }

@@ -32,9 +32,15 @@ Deno.test("a write that exceeds that limit does not fail the rest of its batch",
   await bench.answer();
   const error = new SpillQuotaError("sql_error", "Too many temporary files");
   const failed = rejects(large, error);
-  for (let attempt = 0; attempt < 2; attempt++) await bench.failJob(error);
+  // The large write is retried alone, and then without overwriting deleted data.
+  for (let attempt = 0; attempt < 3; attempt++) await bench.failJob(error);
   await bench.answer();
   bench.commit();
   await Promise.all([first, failed, small]);
-  deepStrictEqual([1, 2, 3].map((at) => bench.names(at)), [["large", "small"], ["large"], ["small"]]);
+  deepStrictEqual([1, 2, 3, 4].map((at) => bench.names(at).join()), [
+    "large,small",
+    "large",
+    "large",
+    "small",
+  ]);
 });

@@ -110,7 +110,7 @@ Deno.test("status reports a lagging node when run against any node", async () =>
 Deno.test("status reports the archive's lag and problems", async () => {
   await using archiving = await ArchivingCluster.start(3, { requestsPerSecond: 8 });
   const { cluster, store } = archiving;
-  const lines = async () => (await statusOf(cluster, 2)).split("\n").slice(2, 4);
+  const lines = async () => (await statusOf(cluster, 2)).split("\n").slice(3, 5);
   await archiving.write(TABLE);
   await archiving.check(0);
   await archiving.wait(1_500);

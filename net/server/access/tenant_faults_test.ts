@@ -69,6 +69,7 @@ for (const [name, fault] of Object.entries(FAULTS)) {
       const [team, database] = [`${entries}`, `team-${entries}`];
       // Unlike a creation on first use, a branch does not record the name.
       await cluster.branch("main", database);
+      await cluster.finish(cluster.node(1).resume(database, TIMEOUT_MS));
       await cluster.finish(add(1, team));
       const drop = (via: number) => cluster.node(via).dropDatabase(database, TIMEOUT_MS);
       const { succeeded, isLate } = await interrupt(cluster, fault, entries, drop);

@@ -36,6 +36,7 @@ const BODIES: Readonly<Record<string, object>> = {
   restore_as_of: { as_of: 1 },
   branch: { name: "shop" },
   rollback: { as_of: 1 },
+  erase: { confirm: true },
   take_over_archive: { fingerprint: "1-a" },
   add_member: { raft_address: "127.0.0.1:1", http_address: "127.0.0.1:2" },
   subscribe: { subscriptions: [{ database: "shop", sql: "SELECT 1" }] },

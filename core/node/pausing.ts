@@ -26,6 +26,11 @@ export function withState(commit: Commit, node: OlderLeader, choose: ChooseState
 
 /** Remove after 0.14: a leader that runs 0.13.0 would create a live copy. */
 export function requirePausing(node: OlderLeader): void {
+  requireUpgradedLeader(node, "A paused copy");
+}
+
+/** Remove after 0.14. */
+export function requireUpgradedLeader(node: OlderLeader, label: string): void {
   if (!node.mayHaveOlderLeader()) return;
-  throw notUpgraded("A paused copy", "the leader may run an older one. Upgrade it, then try again");
+  throw notUpgraded(label, "the leader may run an older one. Upgrade it, then try again");
 }

@@ -168,7 +168,6 @@ export class Erasures {
     progress.archive = await this.#eraseArchive(row);
     if (progress.archive.state !== "done") return PAUSE_MS;
     await writes.run(SETTINGS_DATABASE, [markDone(row)], clock.nowMs() + LIMITS.requestMsDefault);
-    this.#progress.set(row.name, { ...progress, nextMs: Infinity });
     events.event("erasure_done", { database: row.name });
     return Infinity;
   }
@@ -181,8 +180,11 @@ export class Erasures {
     }
   }
 
-  #blocked({ name }: ErasureRow, reason: string): ErasureStep {
-    this.#deps.events.event("erasure_blocked", { database: name, problem: reason });
+  #blocked(row: ErasureRow, reason: string): ErasureStep {
+    const { database, archive } = this.#progressOf(row);
+    if (reason !== database.reason && reason !== archive.reason) {
+      this.#deps.events.event("erasure_blocked", { database: row.name, problem: reason });
+    }
     return { state: "blocked", reason };
   }
 

@@ -39,7 +39,7 @@ Deno.test("a node that is down blocks no work, even after the others have restar
   await cluster.close();
 });
 
-Deno.test("no copy is made while a node that would not pause it is a member", async () => {
+Deno.test("no copy is made, and nothing is erased, while a member would ignore that", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.execute("CREATE TABLE t (a)");
   cluster.network.versions.set(3, PEER_VERSIONS.min);
@@ -47,6 +47,7 @@ Deno.test("no copy is made while a node that would not pause it is a member", as
   await ready(cluster, 1, 2, 3);
   const branch = cluster.node(2).branch("main", { name: "copy", timeoutMs: 10_000 });
   await rejects(cluster.finish(branch), /A paused copy requires this version .* node 3 last ran an older/);
+  await rejects(cluster.finish(cluster.node(2).erase("main", 10_000)), /An erasure requires this version/);
   deepStrictEqual([cluster.node(1).isPaused("copy"), raised(cluster)], [undefined, []]);
   await cluster.close();
 });

@@ -93,10 +93,12 @@ for (const cure of ["dropped", "overwritten"]) {
     const cluster = await NodeCluster.start(1, { retainMs: 0 });
     await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, body)");
     await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
+    // SQLite reads a page before it overwrites it, unless the page is free.
+    if (cure === "overwritten") await cluster.execute("DELETE FROM t");
     await cluster.checkpoint(1);
     cluster.crash(1);
     const file = cluster.member(1).disk.openFile("db/main.db", "write");
-    file.writeAt(new Uint8Array(8), file.size() - 2_000);
+    file.writeAt(new Uint8Array(8).fill(1), file.size() - 2_000);
     await file.sync();
     file.close();
     await cluster.boot(1);
@@ -105,7 +107,6 @@ for (const cure of ["dropped", "overwritten"]) {
     strictEqual(cluster.events.filter(({ name }) => name === "damage_not_repaired").length, 1);
     if (cure === "dropped") await cluster.finish(cluster.node(1).dropDatabase("main", 10_000));
     else {
-      await cluster.execute("DELETE FROM t");
       await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
       await cluster.checkpoint(1);
     }

@@ -93,6 +93,16 @@ ALTER TABLE bytes ADD at DATETIME DEFAULT NOW(), ADD exact DATETIME(3) DEFAULT N
 SELECT ABS(TIMESTAMPDIFF(HOUR, at, NOW())), ABS(TIMESTAMPDIFF(HOUR, exact, NOW())), ABS(TIMESTAMPDIFF(HOUR, stamp, NOW())) FROM bytes -- 0,0,0
 SET time_zone = '+00:00'
 
+-- Equal JSON numbers
+CREATE TABLE docs (id INT PRIMARY KEY, j JSON)
+INSERT INTO docs VALUES (1, '4'), (2, '4.0'), (3, '[4, "1.0"]'), (4, '[4.0, "1.0"]'), (5, '[4, "1"]'), (6, '"a"'), (7, '"A"'), (8, NULL), (9, '4.01')
+SELECT COUNT(DISTINCT j), COUNT(DISTINCT j, id > 0) FROM docs -- 6,6
+SELECT MIN(id) FROM docs GROUP BY j ORDER BY 1 -- 1 3 5 6 7 8 9
+SELECT j->'$[0]', COUNT(*) FROM docs WHERE id < 6 GROUP BY 1 -- 4,5
+SELECT DISTINCT j FROM docs WHERE id < 3 -- 4
+SELECT COUNT(*) FROM (SELECT j FROM docs UNION SELECT j FROM docs) d -- 7
+SELECT COUNT(*) OVER (PARTITION BY j) FROM docs ORDER BY id -- 2 2 2 2 1 1 1 1 1
+
 -- information_schema
 CREATE DATABASE elsewhere
 CREATE TABLE elsewhere.far (a INT)

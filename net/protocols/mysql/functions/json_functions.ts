@@ -209,6 +209,14 @@ export const JSON_FUNCTIONS: Functions = {
     "executor",
     ([value]) => PRINTED_TEMPORAL.test(textOf(value)) ? textOf(value) : "",
   ),
+  /** Prints whole numbers without `.0`, so that equal documents have the same text. */
+  json_group_key: strict(1, "executor", ([value]) => {
+    let isInString = false;
+    return textOf(value).replace(/\\.|"|\.0(?!\d)/g, (found) => {
+      if (found === '"') isInString = !isInString;
+      return found === ".0" && !isInString ? "" : found;
+    });
+  }),
   /** Returns a JSON string without its quotes. Any other JSON value is returned in its printed form. */
   json_text: strict(1, "executor", ([given]) => {
     const value = parseJson(given!);

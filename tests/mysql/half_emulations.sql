@@ -103,6 +103,11 @@ SELECT DISTINCT j FROM docs WHERE id < 3 -- 4
 SELECT COUNT(*) FROM (SELECT j FROM docs UNION SELECT j FROM docs) d -- 7
 SELECT COUNT(*) OVER (PARTITION BY j) FROM docs ORDER BY id -- 2 2 2 2 1 1 1 1 1
 
+-- BIT values next to strings
+SELECT COALESCE(b, 'n'), IFNULL(b, s) = 'a', GREATEST(b, '1'), COALESCE(b, 0), IF(y, CONCAT(b), 'n') FROM bytes -- A,0,A,65,A
+SELECT IF(y, b, 'n') FROM bytes -- 1235
+SELECT CASE WHEN y THEN 'n' ELSE b END FROM bytes -- 1235
+
 -- information_schema
 CREATE DATABASE elsewhere
 CREATE TABLE elsewhere.far (a INT)

@@ -108,6 +108,24 @@ SELECT COALESCE(b, 'n'), IFNULL(b, s) = 'a', GREATEST(b, '1'), COALESCE(b, 0), I
 SELECT IF(y, b, 'n') FROM bytes -- 1235
 SELECT CASE WHEN y THEN 'n' ELSE b END FROM bytes -- 1235
 
+-- Generated columns that need the local time
+CREATE TABLE z (id INT PRIMARY KEY, at TIMESTAMP NULL, d DATE AS (DATE(at)), kept DATE AS (DATE(at)) STORED, n INT AS (id + 1), nested INT AS (DAY(d)), later TIMESTAMP AS (at + INTERVAL 1 HOUR))
+CREATE VIEW zv AS SELECT d FROM z
+INSERT INTO z (id, at) VALUES (1, '2026-01-01 20:00:00')
+SELECT d, nested FROM z -- 2026-01-01,1
+SET time_zone = '+09:00'
+SELECT kept, n, later FROM z -- 2026-01-01,2,2026-01-02 06:00:00
+SELECT nested FROM z -- 1235
+SELECT * FROM z -- 1235
+SELECT * FROM zv -- 1235
+SELECT id FROM z WHERE d = '2026-01-02' -- 1235
+ALTER TABLE z ADD h INT AS (HOUR(at)) STORED -- 1235
+ALTER TABLE z ADD h INT AS (nested + 1) STORED -- 1235
+ALTER TABLE z ADD h INT AS (HOUR(at)), ADD m INT AS (n + (at IS NULL)) STORED
+SELECT m FROM z -- 2
+DELETE FROM z WHERE id = 1
+SET time_zone = '+00:00'
+
 -- information_schema
 CREATE DATABASE elsewhere
 CREATE TABLE elsewhere.far (a INT)

@@ -16,6 +16,8 @@ export interface Column {
   readonly isId: boolean;
   readonly isAutoIncrement?: boolean;
   readonly isGenerated: boolean;
+  /** Whether the column is computed when it is read. */
+  readonly isVirtual?: boolean;
   /** The MySQL expression of a generated column. */
   readonly expression?: string | undefined;
   /** The SQLite expression of a generated column, in parentheses. */

@@ -77,6 +77,7 @@ export async function factsOf(
         isId: hasRowid && place === 1 && keyLength === 1 && sqliteType === "integer",
         isAutoIncrement: place === 1 && first.sql.includes(" PRIMARY KEY AUTOINCREMENT"),
         isGenerated: hidden !== 0,
+        isVirtual: hidden === 2,
         ...own && expressionsOf(own),
         isNullable: isRequired === 0,
         defaultSql: fallback === null ? undefined : String(fallback),

@@ -50,7 +50,7 @@ export function dependsOnZone(
     if (name.startsWith("sqlite_") || isSame(name, owner.schema[0]!.name)) return false;
     const table = writer.tableFacts({ database, table: tokenOf(name) });
     const isAffected = (column: Column): boolean =>
-      holdsUtc(column)
+      holdsUtc(column) || needsLocalTime(writer, table, column)
         ? usesAll || isNamed(column)
         : event === "INSERT" && USES_ZONE.test(column.defaultSql ?? "");
     const isUsed = (each: Definition): boolean =>
@@ -77,8 +77,7 @@ export function requireNoZoneInSchema(writer: SqlWriter, { table, verb, isUpsert
 
 function requireNoZoneInExpressions(writer: SqlWriter, table: TableFacts): void {
   const [{ type, name, sql } = { type: "", name: "", sql: "" }] = table.schema;
-  const stamps = table.columns.filter(holdsUtc);
-  if (type !== "table" || (stamps.length === 0 && !/unixepoch/.test(sql))) return;
+  if (type !== "table" || (!table.columns.some(holdsUtc) && !/unixepoch/.test(sql))) return;
   const { columns, constraints } = tableText(sql);
   const parts = [
     ...columns.flatMap(({ parts }, at) => parts.map((part) => [part, table.columns[at]] as const)),
@@ -87,15 +86,57 @@ function requireNoZoneInExpressions(writer: SqlWriter, table: TableFacts): void 
   for (const [part, column] of parts) {
     if (part.kind !== "CHECK" && part.kind !== "GENERATED") continue;
     const target = part.kind === "GENERATED" ? column : undefined;
-    const usesStamp = tokensOf(part.text).some((token) =>
-      stamps.some((each) => isSame(each.name, nameOf(token)))
-    );
-    if (!usesStamp && !holdsUtc(target) && !/unixepoch/.test(part.text)) continue;
-    const source = sourceOfPart(part);
-    if (source !== undefined && expressionIgnoresZone(writer, table, source, target)) continue;
+    if (!usesLocalTime(writer, table, part.text, sourceOfPart(part), target)) continue;
     const what = target === undefined ? `a check of ${name}` : `the generated column ${target.name}`;
     requireDefault(writer.facts, "time_zone", `Using ${what}, which computes times in UTC,`);
   }
+}
+
+/** @throws MysqlFailure if the column is virtual, and MySQL would compute another value in the client's zone */
+export function requireNoZoneInColumn(writer: SqlWriter, column: Column | undefined): void {
+  if (column?.isVirtual !== true || zoneOf(writer) === undefined) return;
+  const database = tokenOf(writer.database ?? writer.facts.database);
+  if (!needsLocalTime(writer, writer.tableFacts({ database, table: tokenOf(column.table) }), column)) return;
+  requireDefault(
+    writer.facts,
+    "time_zone",
+    `Reading the virtual column ${column.name}, which computes times in UTC,`,
+  );
+}
+
+/** Whether a column is virtual, and its value depends on the zone. */
+function needsLocalTime(
+  writer: SqlWriter,
+  table: TableFacts,
+  column: Column,
+  seen = new Set<Column>(),
+): boolean {
+  if (column.isVirtual !== true || seen.has(column)) return false;
+  seen.add(column);
+  const own = tableText(table.schema[0]!.sql).columns.find(({ name }) => isSame(name, column.name));
+  const part = own?.parts.find(({ kind }) => kind === "GENERATED");
+  return part !== undefined && usesLocalTime(writer, table, part.text, sourceOfPart(part), column, seen);
+}
+
+/**
+ * Whether the value of a check or generated column depends on the zone.
+ * @param sql text that names the columns and functions that the expression uses
+ * @param source the MySQL expression, if it is known
+ * @param target the generated column
+ */
+export function usesLocalTime(
+  writer: SqlWriter,
+  table: TableFacts,
+  sql: string,
+  source: string | undefined,
+  target: Column | undefined,
+  seen = new Set<Column>(),
+): boolean {
+  const words = new Set(tokensOf(sql).map((token) => foldCase(nameOf(token))));
+  const used = table.columns.filter(({ name }) => words.has(foldCase(name)) && name !== target?.name);
+  if (used.some((column) => needsLocalTime(writer, table, column, seen))) return true;
+  if (!used.some(holdsUtc) && !holdsUtc(target) && !/unixepoch|FROM_UNIXTIME\s*\(/i.test(sql)) return false;
+  return source === undefined || !expressionIgnoresZone(writer, table, source, target);
 }
 
 /** Returns the names in a definition that may be tables, each with SELECT or the kind of write. */

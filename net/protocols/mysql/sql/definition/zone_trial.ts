@@ -4,7 +4,7 @@
  */
 import { foldCase, nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
 import { MysqlFailure } from "../../failure.ts";
-import { holdsUtc, toUtc, zoneOf } from "../expressions/session_zone.ts";
+import { holdsUtc, toUtc } from "../expressions/session_zone.ts";
 import { deleteRows } from "../forms/delete.ts";
 import { insert } from "../forms/insert.ts";
 import { conditionOf } from "../forms/select.ts";
@@ -14,6 +14,7 @@ import { readStatement, type Token } from "../grammar/statement.ts";
 import { type Step, triggerBodyOf } from "../grammar/trigger_body.ts";
 import { inBackticks, keyOf, toBinary } from "../literals.ts";
 import { MysqlTokens } from "../mysql_tokens.ts";
+import { settingOf } from "../setting_effects.ts";
 import { type ServerFacts, SqlWriter, withFacts } from "../sql_writer.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
 import { noteOf } from "./notes.ts";
@@ -69,7 +70,7 @@ export function expressionIgnoresZone(
 }
 
 function isSameInAllZones(writer: SqlWriter, translationIn: (zone: string) => string): boolean {
-  const own = zoneOf(writer)!;
+  const own = settingOf(writer.facts, "time_zone") as string;
   try {
     return translationIn(own) === translationIn(own.startsWith("-") ? "+13:57" : "-13:57");
   } catch (error) {

@@ -126,6 +126,11 @@ SELECT m FROM z -- 2
 DELETE FROM z WHERE id = 1
 SET time_zone = '+00:00'
 
+-- Huge numbers in strings, and an explicit collation next to bytes
+CREATE TABLE odd (s VARCHAR(9), data VARBINARY(5))
+INSERT INTO odd VALUES ('1e999', 'a'), ('-1e999', NULL), (NULL, 'c')
+SELECT s + 0, CONCAT(data, 'b' COLLATE utf8mb4_general_ci) = 'AB' FROM odd -- 1.7976931348623157e308,1 -1.7976931348623157e308, ,0
+
 -- information_schema
 CREATE DATABASE elsewhere
 CREATE TABLE elsewhere.far (a INT)

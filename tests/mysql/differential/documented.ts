@@ -85,8 +85,6 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       storedTexts(tested).some((value) => value.includes("\0") || value.includes("\x01")) &&
       mapped(tested, (tree) => tree, (value) => value.replace(/\p{Cc}/gu, "x")),
     (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
-    (tested, text) =>
-      /CONCAT\(.* COLLATE /.test(text) && wrapped(tested, /^bin (?:\w\.)?data$/, "CAST($ AS CHAR)"),
   ],
   "Malformed values": [
     (tested) => replaced(tested, /(?<=^\d+)e(?=\d{3})/gi, () => "x"),

@@ -85,12 +85,18 @@ function space(context: Context): Value {
   return constant(context, " ", ASCII_TEXT);
 }
 
-/** Converts arguments to strings. Next to a text column, a hexadecimal literal is text too. */
+/**
+ * Converts arguments to strings. Next to a text column, a hexadecimal literal is text too. Next to a COLLATE clause, any
+ * binary string is.
+ */
 function joinable(context: Context, given: readonly Value[]): readonly Value[] {
-  const hasColumn = !context.isDefinition &&
-    given.some(({ type }) => type.kind === "text" && type.coercibility === Coercibility.column);
+  const has = (coercibility: number): boolean =>
+    !context.isDefinition &&
+    given.some(({ type }) => type.kind === "text" && type.coercibility === coercibility);
+  const [hasColumn, hasCollate] = [has(Coercibility.column), has(Coercibility.explicit)];
   return given.map((value) =>
-    hasColumn && value.isHex && isUtf8(value.constant as Uint8Array)
+    (hasCollate && value.type.kind === "binary") ||
+      (hasColumn && value.isHex && isUtf8(value.constant as Uint8Array))
       ? convert(context, value, TEXT)
       : stringArgument(context, value)
   );

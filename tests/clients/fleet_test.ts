@@ -132,7 +132,9 @@ function connectMysql({ a }: Fleet, database: string, user = "admin", password =
 
 async function useRelay(fleet: Fleet): Promise<void> {
   const admin = await connectMysql(fleet, "main");
-  await admin.query("CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT, UPDATE, DELETE ON main.* TO app");
+  await admin.query(
+    "CREATE USER app IDENTIFIED BY 'a password'; GRANT SELECT, INSERT, UPDATE, DELETE ON main.* TO app",
+  );
   const app = await connectMysql(fleet, "main", "app", "a password");
   const socket = createSocketClient({
     url: `ws${fleet.a.nodes[0]!.url.slice(4)}/v1/databases/main/`,

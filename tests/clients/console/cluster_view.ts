@@ -153,7 +153,9 @@ Deno.test({
       await page.click("Back to now");
       await page.click("Upload a SQLite file");
       await page.choose(path, "dialog");
-      await page.page.waitForFunction(`document.querySelector("dialog input[spellcheck]").value === "shop-2"`);
+      await page.page.waitForFunction(
+        `document.querySelector("dialog input[spellcheck]").value === "shop-2"`,
+      );
       await page.fill("Database name", "shop", "dialog");
       await page.see("All of its data will be replaced");
       await page.fill("Type shop to confirm", "shop", "dialog");

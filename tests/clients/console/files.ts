@@ -87,7 +87,10 @@ Deno.test({
         await page.miss("Export rows");
       }
       const insert = 'INSERT INTO "item" ("name", "photo") VALUES';
-      equal((await readSaved(`${directory}/item.sql`)).replace("X'", "x'"), `${insert} ('a',NULL);\n${insert} ('b',x'00ff');\n`);
+      equal(
+        (await readSaved(`${directory}/item.sql`)).replace("X'", "x'"),
+        `${insert} ('a',NULL);\n${insert} ('b',x'00ff');\n`,
+      );
       await readSaved(`${directory}/item.csv`);
       await chooseFile("item.csv");
       await page.fill("Table name", "copy", "dialog");

@@ -220,6 +220,9 @@ Deno.test("a cluster created by recover continues the archive", async () => {
   await addItem(client, "shop", "after");
   await archived(client, store);
   strictEqual((await readOwner(store))?.number, 2);
-  strictEqual((await restore(cluster, ["copy", `${directory.path}/shop`])).err, "");
+  match(
+    (await restore(cluster, ["copy", `${directory.path}/shop`])).err,
+    /^Note: copy is paused.*\n.*walraft resume copy .*\n$/,
+  );
   deepStrictEqual(await items(client, "copy"), ["before", "after"]);
 });

@@ -8,7 +8,7 @@ import {
   ScriptedNode,
 } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
-import { type ClusterInfo, isWalraftError } from "../../client/mod.ts";
+import { type ClusterInfo, type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { formatStatus, runStatus } from "./run_status.ts";
 
@@ -44,7 +44,7 @@ Deno.test("status shows how far back history reaches, and what limits it", () =>
     name: "a",
     bytes: 0,
     historyTime: new Date(Date.now() - hours * 3_600_000),
-  }));
+  } as DatabaseInfo));
   const line = (history: Partial<ClusterInfo>) =>
     formatStatus({ members: [], ...history } as ClusterInfo, databases, undefined).split("\n")[2]!;
   const retainMs = 86_400_000;

@@ -280,6 +280,8 @@ const CALLS: {
   fenceMount: ["schema", (node) => node.fenceMount(OWNED.owner, "shop", 1_000)],
   readMount: ["schema", (node) => node.readMount({ ...OWNED, first: 1, count: 1 }, 1_000)],
   commitMount: ["schema", (node) => node.commitMount(OWNED as MountCommitPart, 1_000)],
+  erase: ["admin", (node) => node.erase("shop", 1_000)],
+  erasure: ["admin", (node) => node.erasure("shop", 1_000)],
   clearMark: ["admin", (node) => node.clearMark("shop", 1_000)],
   restore: ["schema", (node) => node.restore("shop", bytes(), 1_000)],
   restoreAsOf: [

@@ -32,7 +32,7 @@ import { SCRIPT_RULES } from "./scripts/script_rules.ts";
 import { ScriptConnection, ScriptRunner } from "./scripts/script_runner.ts";
 import { ScriptFailure, type ScriptStatement, toScriptStatement } from "./scripts/script_statement.ts";
 import { type DateFormat, withStoredDates } from "./values/dates.ts";
-import type { MigrateOptions } from "./values/row_types.ts";
+import type { MigrateOptions, SqlStatement } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError, WalraftError, withMessage } from "./walraft_error.ts";
 
 /** A statement, a script or an array of these. Each migration is applied atomically. */
@@ -148,7 +148,9 @@ export async function requireTriggers(
 export async function runMigration(
   db: Database,
   statements: readonly MigrationStatement[],
-  { timeoutMs, foreignKeys = "on", ...options }: MigrateOptions,
+  { timeoutMs, foreignKeys = "on", dryRun = false, ...options }: MigrateOptions & {
+    readonly dryRun?: boolean;
+  },
   record?: MigrationStatement,
 ): Promise<void> {
   const rules = { ...SCRIPT_RULES.migrate, checksOrphans: foreignKeys !== "unchecked" };
@@ -161,6 +163,7 @@ export async function runMigration(
   });
   runner.settings.startWithForeignKeys(foreignKeys === "unchecked" ? "off" : foreignKeys);
   runner.settings.timeoutMs = timeoutMs;
+  runner.dryRun = dryRun;
   const call = { ...options, timeoutMs: LONGEST_MS };
   const recording = record === undefined ? undefined : script[statements.indexOf(record)];
   const parts = script.map(partsOf);
@@ -234,15 +237,33 @@ export async function readApplied(
   options: MigrateOptions,
   mustExist: boolean,
 ): Promise<AppliedMigration[]> {
+  if (!await hasRow(db, { sql: FIND_MIGRATIONS }, options, mustExist)) return [];
   const now = { ...options, level: "linearizable", integers: "number" } as const;
+  return (await db.query<AppliedMigration>(SELECT_MIGRATIONS, [], now)).rows;
+}
+
+export function hasTable(
+  db: Database,
+  name: string,
+  options: MigrateOptions,
+  mustExist: boolean,
+): Promise<boolean> {
+  const sql = "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE";
+  return hasRow(db, { sql, params: [name] }, options, mustExist);
+}
+
+async function hasRow(
+  db: Database,
+  { sql, params = [] }: SqlStatement,
+  options: MigrateOptions,
+  mustExist: boolean,
+): Promise<boolean> {
   try {
-    const table = await db.first(FIND_MIGRATIONS, [], now);
-    if (table === undefined) return [];
+    return await db.first(sql, params, { ...options, level: "linearizable" }) !== undefined;
   } catch (error) {
-    if (!mustExist && isWalraftError(error, "database_not_found")) return [];
+    if (!mustExist && isWalraftError(error, "database_not_found")) return false;
     throw error;
   }
-  return (await db.query<AppliedMigration>(SELECT_MIGRATIONS, [], now)).rows;
 }
 
 /** Adds the position in a migration that was sent after the two statements that record it. */
@@ -252,7 +273,8 @@ export function placed(number: number, statementCount: number, error: unknown): 
   return new WalraftError({ ...error, message, details: { ...details }, cause: error });
 }
 
-async function changed(
+/** Returns the error for a migration that was edited after it was applied. */
+export async function changed(
   db: Database,
   number: number,
   applied: AppliedMigration | undefined,

@@ -1,10 +1,24 @@
 /** Orders and applies migration files, including Flyway's files that are not versioned migrations. */
 import { messageOf } from "../../../core/base/thrown.ts";
 import { isSameMigration } from "../../../core/sql/procedures/built_in/migration_table.ts";
-import { migrate, readApplied, requireTriggers, runMigration, toSteps } from "../../client/migrate.ts";
+import {
+  markApplied,
+  migrate,
+  readApplied,
+  requireTriggers,
+  runMigration,
+  toSteps,
+} from "../../client/migrate.ts";
 import { forwardStatements } from "../../client/migration_script.ts";
 import { type Database, isWalraftError, WalraftError } from "../../client/mod.ts";
+import {
+  applyPending,
+  type DrizzleFolder,
+  type History,
+  openHistory,
+} from "../../client/orm/drizzle_history.ts";
 import type { MigrateOptions } from "../../client/values/row_types.ts";
+import { editOf } from "./drizzle_folder.ts";
 import type { MigrationFile } from "./migration_files.ts";
 
 const VERSIONED = /^V(\d[\d._]*?)__/;
@@ -14,8 +28,8 @@ const AFTER_MIGRATE = /^afterMigrate(?:Applied)?(?:__|\.)/;
 /** Excludes `beforeMigrate`, which sorts first and can therefore run as an ordinary migration. */
 const CALLBACK = /^(?!beforeMigrate)(?:before|after)[A-Z]/;
 
-const TABLE = "applied_repeatable_migration";
-const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (
+export const REPEATABLE_TABLE = "applied_repeatable_migration";
+const CREATE = `CREATE TABLE IF NOT EXISTS ${REPEATABLE_TABLE} (
   number INTEGER PRIMARY KEY, name TEXT NOT NULL, sql TEXT NOT NULL, applied_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)`;
 
 export interface MigrationPlan {
@@ -38,6 +52,7 @@ export async function planMigrations(
   files: readonly MigrationFile[],
   { call, mustExist, onNote }: PlanOptions,
 ): Promise<MigrationPlan> {
+  if (files[0]?.drizzle !== undefined) return { versioned: files, repeatable: [] };
   const matching = (pattern: RegExp): MigrationFile[] => files.filter(({ name }) => pattern.test(name));
   const [first] = matching(VERSIONED);
   const repeatable = [...matching(REPEATABLE), ...first === undefined ? [] : matching(AFTER_MIGRATE)];
@@ -78,13 +93,23 @@ export async function applyPlan(
   { call, mustExist, onNote }: PlanOptions,
   onApplied: (file: MigrationFile) => void,
 ): Promise<void> {
+  const folder = versioned[0]?.drizzle?.folder;
   const steps = toSteps(
     versioned.map(({ sql }) => sql),
     (warning, number) => onNote(`${versioned[number - 1]!.name}: warning: ${warning}`),
   );
-  await migrate(db, steps, call, (number) => onApplied(versioned[number - 1]!), mustExist).catch((error) => {
+  try {
+    if (folder === undefined) {
+      await migrate(db, steps, call, (number) => onApplied(versioned[number - 1]!), mustExist);
+    } else {
+      const history = await openUnedited(db, folder, versioned, call, mustExist);
+      const migrations = versioned.map(({ drizzle }) => drizzle!.migration);
+      const statementsOf = (at: number) => steps[at]!.statements();
+      await applyPending(db, history, migrations, statementsOf, call, (at) => onApplied(versioned[at]!));
+    }
+  } catch (error) {
     throw inMigrationFile(error, versioned);
-  });
+  }
   for (const file of repeatable) {
     try {
       if (await applyIfChanged(db, file, call, onNote)) onApplied(file);
@@ -94,24 +119,71 @@ export async function applyPlan(
   }
 }
 
-async function applyIfChanged(
+/**
+ * Records files as applied without running them.
+ * @returns the number of newly recorded files
+ */
+export async function markPlanApplied(
+  db: Database,
+  files: readonly MigrationFile[],
+  { call }: PlanOptions,
+): Promise<number> {
+  const folder = files[0]?.drizzle?.folder;
+  if (folder === undefined) {
+    return await markApplied(db, toSteps(files.map(({ sql }) => sql)), call).catch((error) => {
+      throw inMigrationFile(error, files);
+    });
+  }
+  const history = await openUnedited(db, folder, files, call, true);
+  const pending = files.map(({ drizzle }) => drizzle!.migration).filter((each) => history.isPending(each));
+  if (pending.length > 0) await db.batch(pending.map((each) => history.record(each)), call);
+  return pending.length;
+}
+
+async function openUnedited(
+  db: Database,
+  folder: DrizzleFolder,
+  files: readonly MigrationFile[],
+  call: MigrateOptions,
+  mustExist: boolean,
+): Promise<History> {
+  const history = await openHistory(db, folder, call, mustExist);
+  for (const file of files) {
+    const error = editOf(db, history, file.drizzle!.migration);
+    if (error !== undefined) throw inFile(error, file);
+  }
+  return history;
+}
+
+/** Returns the table's next number, and whether the file was last applied with its present text. */
+export async function readRepeatable(
   db: Database,
   { name, sql }: MigrationFile,
   call: MigrateOptions,
+): Promise<{ next: number; isSame: boolean }> {
+  const state = `SELECT (SELECT ifnull(max(number), 0) + 1 FROM ${REPEATABLE_TABLE}) AS next,
+    (SELECT sql = ? FROM ${REPEATABLE_TABLE} WHERE name = ? ORDER BY number DESC) AS same`;
+  const found = await db.first<{ next: number; same: number | null }>(state, [sql, name], {
+    ...call,
+    level: "linearizable",
+  });
+  return { next: found!.next, isSame: found!.same === 1 };
+}
+
+async function applyIfChanged(
+  db: Database,
+  file: MigrationFile,
+  call: MigrateOptions,
   onNote: PlanOptions["onNote"],
 ): Promise<boolean> {
-  const state = `SELECT (SELECT ifnull(max(number), 0) + 1 FROM ${TABLE}) AS next,
-    (SELECT sql = ? FROM ${TABLE} WHERE name = ? ORDER BY number DESC) AS same`;
+  const { name, sql } = file;
   await db.execute(CREATE, [], call);
   for (;;) {
-    const found = await db.first<{ next: number; same: number | null }>(state, [sql, name], {
-      ...call,
-      level: "linearizable",
-    });
-    if (found!.same === 1) return false;
+    const { next, isSame } = await readRepeatable(db, file, call);
+    if (isSame) return false;
     const record = {
-      sql: `INSERT INTO ${TABLE} (number, name, sql) VALUES (?, ?, ?)`,
-      params: [found!.next, name, sql],
+      sql: `INSERT INTO ${REPEATABLE_TABLE} (number, name, sql) VALUES (?, ?, ?)`,
+      params: [next, name, sql],
     };
     const statements = forwardStatements([sql], (warning) => onNote(`${name}: warning: ${warning}`));
     await requireTriggers(db, statements, () => [], call);
@@ -120,7 +192,9 @@ async function applyIfChanged(
       return true;
     } catch (error) {
       // If the number is taken, another program applied a file concurrently.
-      if (!isWalraftError(error, "constraint_failed") || !error.message.endsWith(`${TABLE}.number`)) {
+      if (
+        !isWalraftError(error, "constraint_failed") || !error.message.endsWith(`${REPEATABLE_TABLE}.number`)
+      ) {
         throw error;
       }
     }
@@ -128,12 +202,12 @@ async function applyIfChanged(
 }
 
 /** Adds the file name to the error of a numbered migration. */
-export function inMigrationFile(error: unknown, files: readonly MigrationFile[]): unknown {
+function inMigrationFile(error: unknown, files: readonly MigrationFile[]): unknown {
   const number = isWalraftError(error) ? error.details.migration : undefined;
   return typeof number === "number" ? inFile(error, files[number - 1]!) : error;
 }
 
-function inFile(cause: unknown, { name }: MigrationFile): Error {
+export function inFile(cause: unknown, { name }: MigrationFile): Error {
   const message = `${name}: ${messageOf(cause)}`;
   return isWalraftError(cause)
     ? new WalraftError({ ...cause, message, cause })

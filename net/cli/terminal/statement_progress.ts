@@ -15,10 +15,13 @@ export class StatementProgress {
   readonly #output: Output;
   /** The work in progress, oldest first. Only the oldest is shown. */
   readonly #watched = new Set<Watched>();
+  readonly #beforeDraw: () => void;
   #lineLength = 0;
 
-  constructor(output: Output) {
+  /** @param beforeDraw erases whatever else uses the line */
+  constructor(output: Output, beforeDraw: () => void = () => {}) {
     this.#output = output;
+    this.#beforeDraw = beforeDraw;
   }
 
   /** Runs `work`, which sends statements to the database, and erases the progress line when it ends. */
@@ -49,6 +52,7 @@ export class StatementProgress {
     const progress = describeProgress(activity?.entries ?? [], performance.now() - watched.startMs);
     // A line that wraps could not be redrawn.
     const line = `${watched.database.name}${others}: ${progress}`.slice(0, (this.#output.columns || 80) - 1);
+    this.#beforeDraw();
     this.#output.stderr(`\r${line.padEnd(this.#lineLength)}`);
     this.#lineLength = line.length;
   }

@@ -12,7 +12,7 @@ const RELATIONS = `
   FROM sqlite_schema AS made
     JOIN pragma_table_list AS relation ON relation.schema = 'main' AND relation.name = made.name
   WHERE made.type IN ('table', 'view') AND relation.type <> 'shadow'
-    AND made.name NOT IN ('applied_migration', 'applied_repeatable_migration')
+    AND made.name NOT IN ('applied_migration', 'applied_repeatable_migration', '__drizzle_migrations')
     AND made.name NOT GLOB 'applied_migration_*' AND ${IS_LISTED.replaceAll("name", "made.name")}
   ORDER BY made.rowid`;
 

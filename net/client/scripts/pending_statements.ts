@@ -11,7 +11,7 @@ import { requestBytesOf, type ScriptStatement } from "./script_statement.ts";
 /** The maximum size of a request that could have ended earlier. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /** The maximum size of the pending SQL. It leaves space for JSON overhead within the 16 MiB request limit. */
-const PENDING_BYTES_MAX = 12 * 1024 * 1024;
+export const PENDING_BYTES_MAX = 12 * 1024 * 1024;
 
 /** A statement to send, with the settings that applied when the script reached it. */
 export interface Request extends SqlStatement {

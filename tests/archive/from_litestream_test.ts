@@ -44,7 +44,7 @@ async function checkImport({ url, replica, environment }: Place): Promise<void> 
   await using cluster = await ProcessCluster.start(1, flags, undefined, environment);
   const client = clientOf(cluster);
   const run = (...words: string[]) => restore(cluster, words, environment);
-  strictEqual((await run("old", `${url}/shop.db`, "--as-of", earlier)).err, "");
+  match((await run("old", `${url}/shop.db`, "--as-of", earlier)).err, /^Note: old is paused.*\n.*\n$/);
   deepStrictEqual(await items(client, "old"), ["first"]);
   match((await run("--all", url)).err, /deeper: .* restore them with --all .*\/deeper\n/);
   match((await run("--all", `${url}/deeper/forum`)).out, /^forum: restored/);

@@ -51,7 +51,7 @@ Deno.test("patterns skip a database that a rollback kept, and fail if they selec
       runCommand(command, "--url", url, file, ...patterns.flatMap((pattern) => ["--databases", pattern]));
     const some = await run("team-*", "typo-*");
     match(some.out, /databases: 2 changed/);
-    match(some.err, /^Skipped team-kept: a rollback kept it.*\nNo database matches typo-\*.*\n$/);
+    match(some.err, /^Skipped team-kept: it is a paused copy.*\nNo database matches typo-\*.*\n$/);
     strictEqual(some.code, 0);
     for (const pattern of ["typo-*", "team-k*"]) strictEqual((await run(pattern)).code, 0);
     if (command === "migrate") deepStrictEqual(await items(client, "team-kept"), ["first", "undone"]);

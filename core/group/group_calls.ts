@@ -102,7 +102,7 @@ export interface GroupMethods extends WriteMethods {
   erasure: { request: { name: string }; response: Erasure | null };
   /** Asks a member whether it still has a state of the name from before `index`. */
   erased: {
-    request: { name: string; databaseId: DatabaseId | null; index: LogIndex };
+    request: { name: string; databaseId: DatabaseId | null; index: LogIndex; hasArchive: boolean };
     response: MemberErasure;
   };
   members: { request: Record<string, never>; response: MemberStatus[] };

@@ -28,6 +28,11 @@ export class ArchiveEraser {
     this.#deps = deps;
   }
 
+  /** The index at which this cluster took the archive from another history, or 0. No earlier index may be erased. */
+  get takeoverIndex(): LogIndex {
+    return this.#deps.lease.owner.takeover?.reach.index ?? 0;
+  }
+
   /**
    * Returns the index at which this cluster dropped the name's last database, or 0 if the archive has no file of it.
    * @throws NodeError if the files may be the only copy of a database that this cluster never dropped
@@ -54,7 +59,7 @@ export class ArchiveEraser {
   async #erase(name: string, index: LogIndex, isDropped: boolean): Promise<ErasureStep> {
     const { store, pages, lease, archiveOf } = this.#deps;
     const [archive, find] = [archiveOf(name), () => pages.find(name)];
-    if ((lease.owner.takeover?.reach.index ?? 0) > index) throw again("the archive was taken over");
+    if (this.takeoverIndex > index) throw again("the archive was taken over");
     let directory = await listDirectory(store, name);
     const erased = await this.#lastBefore(name, directory, index);
     if (erased === undefined) return { state: "done" };
@@ -78,6 +83,8 @@ export class ArchiveEraser {
         `the new copy cannot be restored, and is uploaded again: ${flaw}`,
       );
     }
+    // The new copy of a dropped database cannot be verified, and nothing else could replace it.
+    if (!isDropped && find() === undefined) throw again(`${name} was dropped`);
     const isOld = ({ last }: { readonly last: number }): boolean => last < kept;
     const old = { files: directory.files.filter(isOld), drops: directory.drops.filter(isOld) };
     await archive.remove(inDeletionOrder(old), kept === Infinity);

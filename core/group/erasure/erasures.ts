@@ -80,7 +80,9 @@ export class Erasures {
       writes.catalog.fence.mounts?.requireUnmounted(name, "erase", true);
       await requireRewritable(this.#deps, { name, databaseId });
     }
-    const changedAt = database ? changeIndexOf(database) : await this.#dropIndex(name, last, deadlineMs);
+    const changedAt = database
+      ? Math.max(changeIndexOf(database), this.#archive?.takeoverIndex ?? 0)
+      : await this.#dropIndex(name, last, deadlineMs);
     if (last?.databaseId === databaseId && changedAt <= (last.index ?? 0)) return await this.#describe(last);
 
     await writes.allowNewFormats("An erasure", deadlineMs);
@@ -132,6 +134,8 @@ export class Erasures {
       );
       if (term !== this.#progress || !isCurrent) continue;
       const progress = this.#progressOf(row);
+      // A later erasure has replaced this row, but the list has not been read again yet.
+      if (progress.serial !== row.serial) continue;
       // Only a write to the settings throws. The next look repeats it.
       const pauseMs = await (isClean(row) ? this.#confirm(row, progress) : this.#rewrite(row, progress))
         .catch(() => PAUSE_MS);
@@ -198,13 +202,16 @@ export class Erasures {
     return progress;
   }
 
-  /** Returns the index of the name's latest drop that this cluster has a record of. */
+  /** Returns the index of the name's latest recorded drop, or of the archive's takeover if that is later. */
   async #dropIndex(name: string, last: ErasureRow | undefined, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store } = this.#deps;
-    const erased = last?.databaseId === null ? last.index! : 0;
-    const noted = await this.#archive?.dropIndex(name, store.publishedIndex, deadlineMs) ?? 0;
+    const absentAt = store.publishedIndex;
+    // Only an archive shows that no database was dropped since the last erasure.
+    const erased = this.#archive !== undefined && last?.databaseId === null ? last.index! : 0;
+    const noted = await this.#archive?.dropIndex(name, absentAt, deadlineMs) ?? 0;
     const index = Math.max(erased, noted, store.recentDrops.get(name) ?? 0);
-    if (index > 0) return index;
+    // A note from before a takeover may have an index that this cluster has not reached.
+    if (index > 0) return Math.min(absentAt, Math.max(index, this.#archive?.takeoverIndex ?? 0));
     throw new NodeError(
       "database_not_found",
       `Cannot erase ${name}: it does not exist, and this cluster has no record of dropping it; check the name. ` +
@@ -253,7 +260,7 @@ export class Erasures {
 
   async #ask(id: NodeId, { name, databaseId, index }: CleanRow): Promise<Erasure["members"][number]> {
     const { calls, nodeId } = this.#deps;
-    const erased = { name, databaseId, index };
+    const erased = { name, databaseId, index, hasArchive: this.#archive !== undefined };
     try {
       return {
         id,

@@ -22,6 +22,11 @@ export class LeaderArchive {
     this.#deps = deps;
   }
 
+  /** See `ArchiveEraser`. It is 0 while the leader has no lease. */
+  get takeoverIndex(): LogIndex {
+    return this.#deps.archiver.eraserFor(0)?.takeoverIndex ?? 0;
+  }
+
   /** See `ArchiveEraser`. It first waits until the drops up to `index` are archived. */
   async dropIndex(name: string, index: LogIndex, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { archiver, clock } = this.#deps;

@@ -1,5 +1,6 @@
 import type { LogIndex } from "../../base/ids.ts";
 import type { ErasureStep, MemberErasure } from "../../service/erasure.ts";
+import type { ArchiveService } from "../archive_service.ts";
 import type { GroupContext } from "../group_context.ts";
 import type { HistoryHolds } from "../holds/history_holds.ts";
 import type { KnownMembers } from "../members/known_members.ts";
@@ -11,9 +12,13 @@ export interface LocalErasuresDeps extends SettingsReaderDeps, Pick<GroupContext
   readonly holds: Pick<HistoryHolds, "holdersBefore">;
   readonly known: Pick<KnownMembers, "isSpare">;
   readonly checkpoints: Pick<Checkpoints, "alone">;
+  readonly archive: Pick<ArchiveService, "archiver">;
 }
 
-type ErasedState = Pick<CleanRow, "name" | "databaseId" | "index">;
+interface ErasedState extends Pick<CleanRow, "name" | "databaseId" | "index"> {
+  /** Whether the leader has an archive. */
+  readonly hasArchive: boolean;
+}
 
 const DONE: ErasureStep = { state: "done" };
 /** An operator can act on a few names. */
@@ -47,7 +52,11 @@ export class LocalErasures {
 
   /** Reports whether this node's files and Raft log still have a state of the name from before `index`. */
   async report(erased: ErasedState): Promise<MemberErasure> {
-    const { store, log, known, checkpoints } = this.#deps;
+    const { store, log, known, checkpoints, archive } = this.#deps;
+    if (archive.archiver !== undefined && !erased.hasArchive) {
+      const reason = "it has an archive, but the leader has none; start all nodes with the same --archive";
+      return { files: { state: "blocked", reason }, log: { state: "waiting" } };
+    }
     if (store.publishedIndex < erased.index) {
       const step: ErasureStep = !known.isSpare
         ? { state: "waiting", reason: "it is catching up" }

@@ -67,6 +67,10 @@ async function start(size: number, { hasArchive = true } = {}) {
       await cluster.restart(1);
       fixture.serve(cluster.member(1));
     },
+    restartWithoutArchive() {
+      delete archiving.tuning.archive;
+      return this.restart();
+    },
     inFiles: () => found("db"),
     inLogs: () => found("raft/log"),
     inArchive(): string[] {
@@ -101,10 +105,12 @@ async function start(size: number, { hasArchive = true } = {}) {
       return { code, text: context.output.out };
     },
     async expireLog() {
-      for (let step = 0; step < 2; step++) {
-        cluster.network.clock.stepWall(40 * MINUTE_MS);
-        await cluster.advance(MINUTE_MS + 2_000, 200);
-      }
+      for (let step = 0; step < 2; step++) await this.passLogStep();
+    },
+    /** The current segment ends, and the one before it expires. */
+    async passLogStep() {
+      cluster.network.clock.stepWall(40 * MINUTE_MS);
+      await cluster.advance(MINUTE_MS + 2_000, 200);
     },
     troubles: () => cluster.events.filter(({ name }) => /^archive_(lost|flaw)/.test(name)),
     [Symbol.asyncDispose]: () => cluster.close(),
@@ -184,6 +190,30 @@ Deno.test("the archive keeps its old files while the new copy is corrupt, or a f
   store.afterPut = () => {};
   await cluster.advance(65_000, 100);
   deepStrictEqual(old.filter((name) => store.objects.has(name)), []);
+});
+
+Deno.test("the archive keeps its old files if the database is dropped before its new copy is verified", async () => {
+  await using scene = await start(1);
+  const { cluster, client, store } = scene;
+  await scene.restart();
+  const old = [...store.objects.keys()].filter((name) => name.startsWith("shop/"));
+  match((await scene.erase({ timeoutMs: 10_000 })).text, /archive +waiting: a former leader/);
+  await cluster.finish(client.dropDatabase("shop"));
+  await cluster.advance(15_000, 100);
+  ok(old.every((name) => store.objects.has(name)));
+  match((await scene.erase({ status: true })).text, /archive +NOT ERASED: shop was dropped/);
+  const { code, text } = await scene.erase();
+  deepStrictEqual([code, scene.inArchive()], [3, []], text);
+});
+
+Deno.test("a second erasure does not inherit the progress of an unfinished one", async () => {
+  await using scene = await start(1);
+  await scene.erase();
+  await scene.run(`INSERT INTO t VALUES (4, '${mark("row")}', '')`);
+  await scene.cluster.advance(2_000, 50);
+  await scene.run("DELETE FROM t");
+  const { code, text } = await scene.erase();
+  deepStrictEqual([code, scene.inArchive()], [3, []], text);
 });
 
 Deno.test("a consumer reads the deletion before its database is erased", async () => {
@@ -301,4 +331,47 @@ Deno.test("a stored erasure of this format is continued", async () => {
   for (const sql of golden.trim().split("\n")) await cluster.execute(sql, "_walraft");
   await cluster.advance(5_000, 100);
   deepStrictEqual([(await scene.erase({ status: true })).code, scene.inFiles()], [3, []]);
+});
+
+Deno.test("an erasure that a takeover of the archive stopped finishes when it is run again", async () => {
+  for (const isDropped of [false, true]) {
+    await using scene = await start(1);
+    const { cluster, client, db, store } = scene;
+    const { archive } = cluster.node(1).member.group;
+    store.beforePut = (name) => void (name.startsWith("shop/") && failStore("it is down"));
+    await cluster.finish<unknown>(isDropped ? client.dropDatabase("shop") : db.erase());
+    await cluster.until(() => archive.status?.problem !== undefined, 50);
+    await cluster.execute("CREATE TABLE n (a)", "neighbor");
+    await cluster.finish(archive.takeOver(undefined));
+    store.beforePut = () => {};
+    await cluster.advance(35_000, 100);
+    if (!isDropped) match((await scene.erase({ status: true })).text, /taken over.*erase again/);
+    const { code, text } = await scene.erase();
+    deepStrictEqual([code, scene.inArchive()], [3, []], text);
+  }
+});
+
+Deno.test("an erasure does not finish under a leader that lacks the other nodes' archive", async () => {
+  await using scene = await start(2);
+  const { cluster } = scene;
+  await scene.restartWithoutArchive();
+  await cluster.until(() => cluster.leader !== undefined, 50);
+  if (cluster.leader!.id !== 1) await cluster.finish(cluster.node(2).transferLeadership(1, 5_000));
+  const { code, text } = await scene.erase();
+  deepStrictEqual([code, scene.inArchive().length > 0], [1, true], text);
+  match(text, /node 2 files +NOT ERASED: .*same --archive/);
+});
+
+Deno.test("an earlier erasure does not stand for a later database whose drop is forgotten", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  const { cluster, client } = scene;
+  await cluster.finish(client.dropDatabase("shop"));
+  await scene.erase();
+  await scene.passLogStep();
+  await scene.run(`CREATE TABLE later AS SELECT '${mark("row")}'`);
+  await cluster.finish(client.dropDatabase("shop"));
+  await scene.passLogStep();
+  await scene.restart();
+  deepStrictEqual(scene.inLogs(), [1]);
+  await rejects(scene.erase(), /no record of dropping it/);
 });

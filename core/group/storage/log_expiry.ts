@@ -47,14 +47,22 @@ export class LogExpiry {
     const oldMs = clock.wallMs() - SEGMENT_MS;
     for (let at = expiredCount(); at + 1 < list.length; at++) {
       const next = list[at + 1]!.firstIndex;
-      if ((this.#timeFrom(next - 1, list[at]!.firstIndex - 1, -1) ?? 0) > oldMs - retainMs) break;
+      const lastMs = this.#timeFrom(next - 1, list[at]!.firstIndex - 1, -1) ?? 0;
+      // A wrong clock wrote a time in the future. Such a segment expires with the next one.
+      if (lastMs > clock.wallMs()) continue;
+      if (lastMs > oldMs - retainMs) break;
       this.#before = next;
     }
     const [first, end] = [list.at(-1)!.firstIndex, log.lastIndex() + 1];
-    if (
-      first < end && (this.#timeFrom(first, end, 1) ?? (end - first > UNTIMED_MAX ? 0 : Infinity)) <= oldMs
-    ) closeSegment();
+    if (first < end && this.#mustEnd(first, end, oldMs)) closeSegment();
     return expiredCount();
+  }
+
+  /** Whether the current segment's first entry is old, or the clock has stepped back since it was written. */
+  #mustEnd(first: LogIndex, end: LogIndex, oldMs: Milliseconds): boolean {
+    const firstMs = this.#timeFrom(first, end, 1);
+    if (firstMs === undefined) return end - first > UNTIMED_MAX;
+    return firstMs <= oldMs || firstMs > (this.#timeFrom(end - 1, first - 1, -1) ?? Infinity) + SEGMENT_MS;
   }
 
   /** Returns the time of the first data entry on the way from `start` to just before `end`. */

@@ -375,3 +375,18 @@ Deno.test("an earlier erasure does not stand for a later database whose drop is 
   deepStrictEqual(scene.inLogs(), [1]);
   await rejects(scene.erase(), /no record of dropping it/);
 });
+
+Deno.test("the log expires although a wrong clock dated some of its entries in the future", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  const { clock } = scene.cluster.network;
+  const yearMs = 365 * 24 * 60 * MINUTE_MS;
+  clock.stepWall(yearMs);
+  await scene.run(`INSERT INTO t VALUES (4, '${mark("row")}', '')`);
+  // The insert ends a segment, and the delete begins the next one.
+  await scene.cluster.advance(MINUTE_MS + 2_000, 200);
+  await scene.run("DELETE FROM t");
+  clock.stepWall(-yearMs);
+  await scene.erase();
+  await scene.expireLog();
+  deepStrictEqual([(await scene.erase({ status: true })).code, scene.inLogs()], [0, []]);
+});

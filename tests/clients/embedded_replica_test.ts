@@ -181,8 +181,9 @@ Deno.test("after writes, VACUUM, kills and rollbacks, a replica equals the serve
     }
     if (step === "vacuum") await write(cluster, "VACUUM");
     if (step === "large") {
-      for (let i = 0; i < 5; i++) {
-        await write(cluster, "REPLACE INTO item VALUES (100, '', randomblob(4000000))");
+      // Freed pages are overwritten, so the row is written four times, and the deletion ends the generation.
+      for (let i = 0; i < 2; i++) {
+        await write(cluster, "REPLACE INTO item VALUES (100, '', randomblob(4500000))");
       }
       await write(cluster, "DELETE FROM item WHERE id = 100");
     }

@@ -39,7 +39,7 @@ async function useClient(
   const copy = client.database("copy");
   await copy.restore(file);
   deepEqual(await copy.first("SELECT count(*) AS n FROM city"), { n: 3 });
-  ok((await db.checkpoint()).checkpointIndex > 0);
+  ok((await db.checkpoint({ mode: "full" })).checkpointIndex > 0);
   deepEqual((await client.databases()).map(({ name }: { name: string }) => name).sort(), ["copy", "main"]);
   await client.createDatabase("made");
   await client.dropDatabase("made");

@@ -38,12 +38,15 @@ export class ArchiveEraser {
    * @throws NodeError if the files may be the only copy of a database that this cluster never dropped
    */
   async dropIndex(name: string): Promise<LogIndex> {
-    const { store, clusterHash } = this.#deps;
+    const { store, clusterHash, foreignFiles } = this.#deps;
     const { files, drops } = await listDirectory(store, name);
     const [newest, drop] = [newestOf(files), drops.at(-1)];
     if (newest === undefined) return 0;
     const note = drop && drop.last >= newest.last ? decodeDropNote(await store.get(drop.name)) : undefined;
-    if (note?.origin?.clusterHash === clusterHash) return note.index;
+    // A takeover also writes notes, for the databases that only the other history had.
+    const header = await readHeader(store, name, newest);
+    const isOwn = header !== undefined && !(await foreignFiles())(header);
+    if (isOwn && note?.origin?.clusterHash === clusterHash) return note.index;
     throw new NodeError(
       "database_not_found",
       `Cannot erase ${name}: it does not exist, but this cluster did not drop it, so ${store.name} may have its only copy; ` +

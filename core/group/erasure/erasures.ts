@@ -30,7 +30,7 @@ interface ErasuresDeps extends LocalErasuresDeps, Pick<GroupContext, "calls" | "
   readonly known: Pick<KnownMembers, "current" | "isSpare">;
   readonly reads: Pick<ReadPath, "query" | "catchUp">;
   readonly writes: WritePath;
-  readonly archive: Pick<ArchiveService, "archiver" | "status">;
+  readonly archive: Pick<ArchiveService, "archiver" | "status" | "otherOwner">;
 }
 
 /** What this leader knows about an erasure. */
@@ -78,6 +78,7 @@ export class Erasures {
     const databaseId = database?.id ?? null;
     if (database !== undefined) {
       writes.catalog.fence.mounts?.requireUnmounted(name, "erase", true);
+      await this.#archive?.requireOwned(name);
       await requireRewritable(this.#deps, { name, databaseId });
     }
     const changedAt = database
@@ -214,8 +215,9 @@ export class Erasures {
     if (index > 0) return Math.min(absentAt, Math.max(index, this.#archive?.takeoverIndex ?? 0));
     throw new NodeError(
       "database_not_found",
-      `Cannot erase ${name}: it does not exist, and this cluster has no record of dropping it; check the name. ` +
-        "A dropped database leaves the Raft log within an hour after --retain in any case",
+      `Cannot erase ${name}: it does not exist, and this cluster has no record of dropping it; ` +
+        (last === undefined ? "check the name" : "pass --status for its earlier erasure") +
+        ". A dropped database leaves the Raft log within an hour after --retain in any case",
     );
   }
 

@@ -3,13 +3,13 @@ import { sleep } from "../../base/async/sleep.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { ArchiveStatus } from "../../service/cluster.ts";
 import type { ErasureStep } from "../../service/erasure.ts";
+import type { ArchiveService } from "../archive_service.ts";
 
 interface LeaderArchiveDeps {
   readonly archiver: Archiver;
   readonly clock: Clock;
-  readonly archive: { readonly status: ArchiveStatus | undefined };
+  readonly archive: Pick<ArchiveService, "status" | "otherOwner">;
 }
 
 const POLL_MS = 100;
@@ -25,6 +25,16 @@ export class LeaderArchive {
   /** See `ArchiveEraser`. It is 0 while the leader has no lease. */
   get takeoverIndex(): LogIndex {
     return this.#deps.archiver.eraserFor(0)?.takeoverIndex ?? 0;
+  }
+
+  /** An erasure that waited for another cluster's archive would delete that cluster's files after a takeover. */
+  async requireOwned(name: string): Promise<void> {
+    const { archive } = this.#deps;
+    if (archive.status?.hasConflict !== true && await archive.otherOwner() === undefined) return;
+    throw new NodeError(
+      "archive_failed",
+      `Cannot erase ${name}: another cluster uses the archive; walraft status shows how to resolve that`,
+    );
   }
 
   /** See `ArchiveEraser`. It first waits until the drops up to `index` are archived. */

@@ -46,15 +46,16 @@ export async function runErase(
     ? await client.database(name).erasure({ signal })
     : await erase(options, context, pause);
   const what = erasure.dropped ? `the dropped database ${name}` : `what was deleted from ${name}`;
+  const copies = await copyLines(client, name);
   const lines = [
     `Erasure of ${what}, begun at ${erasure.began.toISOString()}`,
     ...stepLines(erasure),
-    ...await copyLines(client, name),
+    ...copies,
     "Not checked: branches, backups, exports, replicas, removed nodes, former clusters and old bucket versions.",
   ];
   output.stdout(`${lines.join("\n")}\n`);
   if (erasure.done) {
-    output.stdout("Erased.\n");
+    output.stdout(copies.length === 0 ? "Erased.\n" : "Erased, but its copies still have the data.\n");
     return EXIT.ok;
   }
   output.stdout(`Not finished. The cluster continues; check with walraft erase ${name} --status\n`);

@@ -1,6 +1,8 @@
 /** Erases marked rows, and then searches every file of every node and every archived page for the marks. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { writeDropNote } from "../../../core/archive/drop_note.ts";
+import { decodeHeader, encodeHeader } from "../../../core/archive/ltx/header.ts";
 import { unpackFile } from "../../../core/archive/files/unpack_file.ts";
 import { readWholeFile } from "../../../core/log/replace_file.ts";
 import { ArchivingCluster, failStore } from "../../../tests/support/archiving_cluster.ts";
@@ -389,4 +391,23 @@ Deno.test("the log expires although a wrong clock dated some of its entries in t
   await scene.erase();
   await scene.expireLog();
   deepStrictEqual([(await scene.erase({ status: true })).code, scene.inLogs()], [0, []]);
+});
+
+Deno.test("nothing is erased in another cluster's archive, nor is that cluster's database after a takeover", async () => {
+  await using scene = await start(1);
+  const { cluster, store } = scene;
+  const other = await NodeCluster.start(1, new ArchivingCluster({ store }, {}).tuning, 2);
+  const { group } = other.node(1).member;
+  await other.execute("CREATE TABLE t (a)");
+  await other.until(() => group.archive.status?.problem !== undefined, 50);
+  await rejects(other.finish(other.node(1).erase("main", 5_000)), /another cluster uses the archive/);
+  await other.close();
+
+  // The note that a takeover writes for a database that only a copy of this cluster had.
+  const { name, bytes, writtenMs } = [...store.objects].map(([name, object]) => ({ name, ...object }))
+    .find(({ name }) => name.startsWith("shop/0009"))!;
+  const header = { ...decodeHeader(bytes), index: 1_000_000 };
+  store.objects.set(name.replace("shop", "theirs"), { bytes: encodeHeader(header), writtenMs });
+  await writeDropNote(store, "theirs", { index: 1, timeMs: writtenMs, last: header.last, origin: header });
+  await rejects(cluster.finish(cluster.node(1).erase("theirs", 5_000)), /did not drop it/);
 });

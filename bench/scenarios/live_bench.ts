@@ -112,7 +112,7 @@ async function figuresOf(count: number, { seconds, smoke }: ScenarioOptions): Pr
     metricIn(await (await fetch(`${follower.url}/metrics`)).text(), "walraft_live_runs_total") ?? NaN;
   const measure = async () => {
     // An automatic checkpoint starts a process, and would distort the one measurement that it falls into.
-    await connect(follower.url, { database: "main", discover: false }).checkpoint();
+    await connect(follower.url, { database: "main", discover: false }).checkpoint({ mode: "full" });
     await writeFor(db, subjects, smoke ? 0 : 3);
     const before = { runs: await runs(), ms: performance.now(), cpu: cpuMs([follower.processId]) ?? NaN };
     const writes = await writeFor(db, subjects, seconds);

@@ -34,8 +34,8 @@ export async function recoveryRows(roundTripMs: number, smoke: boolean): Promise
   report(`restart and catch-up of ${mebibytes} MiB from the log`, await duration(() => catchUp(follower)));
 
   if (!smoke) {
-    await leader.request("POST", "/v1/databases/first/checkpoint", {});
-    await leader.request("POST", "/v1/databases/second/checkpoint", {});
+    await leader.request("POST", "/v1/databases/first/checkpoint?mode=full", {});
+    await leader.request("POST", "/v1/databases/second/checkpoint?mode=full", {});
     await follower.kill();
     await Deno.remove(follower.dataDirectory, { recursive: true });
     report(`replacement from a snapshot of ${2 * mebibytes} MiB`, await duration(() => catchUp(follower)));

@@ -174,7 +174,7 @@ Deno.test("idle connections neither exhaust file descriptors nor lock out client
       (await node.request("POST", "/v1/databases", { name: `d${unauthenticated.length}` })).status,
       201,
     );
-    strictEqual((await node.request("POST", "/v1/databases/main/checkpoint")).status, 200);
+    strictEqual((await node.request("POST", "/v1/databases/main/checkpoint?mode=full")).status, 200);
     await stillServes(node);
   }
   for (const stranger of unauthenticated) stranger.close();

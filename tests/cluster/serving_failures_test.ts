@@ -27,7 +27,7 @@ async function idleFiles(node: NodeProcess, child: number): Promise<void> {
   // Like an executor, the process may keep a small `.sum` file open after a checkpoint has replaced it.
   const files = () => openFilesOf(child).filter((path) => /\.(db|seg)\b/.test(path));
   await node.execute("CREATE TABLE checkpointed AS SELECT 1 AS a");
-  await node.request("POST", "/v1/databases/main/checkpoint");
+  await node.request("POST", "/v1/databases/main/checkpoint?mode=full");
   await node.execute("CREATE TABLE logged AS SELECT 2 AS b");
   await untilInline(node, connection, { sql: "SELECT a, b FROM checkpointed, logged" });
   const held = files();

@@ -20,7 +20,7 @@ Deno.test("a node survives a blocked server log, SIGHUP and the removal of its w
     Deno.removeSync(cwd);
     child.kill("SIGHUP");
     // The first checkpoint starts an executor.
-    strictEqual((await node.request("POST", "/v1/databases/main/checkpoint")).status, 200);
+    strictEqual((await node.request("POST", "/v1/databases/main/checkpoint?mode=full")).status, 200);
     child.kill("SIGTERM");
     strictEqual((await child.status).code, 0);
   } finally {

@@ -157,7 +157,13 @@ async function shutdown(node: NodeProcess, child: number): Promise<void> {
 }
 
 Deno.test("a node with one serving process", ON_LINUX, async (test) => {
-  await using cluster = await ProcessCluster.start(1, ["--processes", "1", "--log-bytes", "16MiB"]);
+  await using cluster = await ProcessCluster.start(1, [
+    "--processes",
+    "1",
+    "--log-bytes",
+    "16MiB",
+    "--retain=0",
+  ]);
   const node = cluster.nodes[0]!;
   await node.execute("CREATE TABLE t (a)");
   const step = (name: string, run: (node: NodeProcess, child: number) => Promise<void>) =>

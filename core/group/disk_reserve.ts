@@ -103,7 +103,11 @@ export class DiskReserve {
   get recentlyUnclaimedBytes(): number {
     const { clock, log: { endPosition } } = this.#deps;
     if (clock.nowMs() - this.#measured.nowMs >= TRY_MS) {
-      this.#measured = { nowMs: clock.nowMs(), untilPosition: endPosition + this.unclaimedBytes() };
+      try {
+        this.#measured = { nowMs: clock.nowMs(), untilPosition: endPosition + this.unclaimedBytes() };
+      } catch {
+        // The write's own append reports a failed disk. Until then, the last measurement stands.
+      }
     }
     return this.#measured.untilPosition - endPosition;
   }

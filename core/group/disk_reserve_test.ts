@@ -72,3 +72,13 @@ Deno.test("DiskReserve moves a user's file out of its way, but not an earlier re
   DiskReserve.moveForeignFile(disk, events);
   deepStrictEqual(disk.list(""), ["reserve.1"]);
 });
+
+Deno.test("DiskReserve keeps its last measurement for writes if the disk cannot be measured", () => {
+  const { disk, reserve, clock } = reserveOn(new SimDisk({ seed: 1, capacityBytes: 5_000 }));
+  const before = reserve.recentlyUnclaimedBytes;
+  disk.freeBytes = () => {
+    throw new Error("The directory is gone");
+  };
+  clock.advance(60_000);
+  deepStrictEqual([before > 0, reserve.recentlyUnclaimedBytes], [true, before]);
+});

@@ -25,7 +25,7 @@ export interface CheckedFile {
 
 /** A file can have any number of indexes, but a response and a log event must stay small. */
 const WARNINGS_MAX = 100;
-/** By system table, the condition for rows that act without a request. A job that has failed for good does not. */
+/** By system table, the condition that selects timers and pending jobs. Permanently failed jobs do not count. */
 const WORK = {
   sqlite_walraft_timers: "1",
   sqlite_walraft_cron: "1",

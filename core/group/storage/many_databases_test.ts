@@ -148,7 +148,7 @@ Deno.test("each tick examines a different subset of the changed databases", asyn
   await cluster.finish(Promise.all(names.map(async (name) => {
     const databaseId = await catalog.beginImport(name, shape.pageSize, Infinity);
     await catalog.importPages(databaseId, encodePages(frames, { ...shape, databaseId })[0]!, Infinity);
-    // The pages of an upload are no history, unlike those of a visible database.
+    // History covers only visible databases, not uploads.
     store.get(databaseId)!.visibleFrom = databaseId;
   })));
   ok(

@@ -83,7 +83,7 @@ Deno.test("a backup records the release, and a restore does not undo a conversio
     }
   }));
 
-Deno.test("a backup fails if its release cannot be read for now", () =>
+Deno.test("a backup fails if its release is temporarily unreadable", () =>
   ClientCluster.with(1, TABLE, async ({ client }) => {
     const error = new WalraftError({
       code: "no_leader",

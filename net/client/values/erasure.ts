@@ -2,7 +2,7 @@ import type { Json } from "../calls/attempt.ts";
 
 /** One place that an erasure must reach. */
 export interface ErasureStep {
-  /** `waiting` ends by itself. `blocked` may need an administrator. */
+  /** `waiting` needs no action. `blocked` may need an administrator. */
   readonly state: "done" | "waiting" | "blocked";
   readonly reason?: string;
 }

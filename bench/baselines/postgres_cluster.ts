@@ -7,8 +7,13 @@ import type { ServerProcesses } from "./server_processes.ts";
 /**
  * Returns the primary's URL.
  * @param programs the directory with `postgres` and its tools
+ * @param standbys 0 for a single server
  */
-export async function startPostgres(servers: ServerProcesses, programs: string): Promise<string> {
+export async function startPostgres(
+  servers: ServerProcesses,
+  programs: string,
+  standbys: 0 | 2 = 2,
+): Promise<string> {
   const { directory } = servers;
   const port = freePorts(3);
   const url = `postgres://bench@127.0.0.1:${port}/postgres`;
@@ -21,10 +26,8 @@ export async function startPostgres(servers: ServerProcesses, programs: string):
   ): string[] => ["-C", directory, ...asUser, `${programs}/${name}`, ...args];
   const start = (at: number): void => {
     const address = ["-h", "127.0.0.1", "-p", `${port + at}`, "-k", ""];
-    servers.start(
-      "env",
-      command("postgres", "-D", `${at}`, ...address, "-c", "synchronous_standby_names=ANY 1 (*)"),
-    );
+    const waiting = standbys === 0 ? [] : ["-c", "synchronous_standby_names=ANY 1 (*)"];
+    servers.start("env", command("postgres", "-D", `${at}`, ...address, ...waiting));
   };
   execFileSync("env", command("initdb", "--no-sync", "-D", "0", "-U", "bench", "--auth=trust"));
   start(0);
@@ -32,7 +35,7 @@ export async function startPostgres(servers: ServerProcesses, programs: string):
     "PostgreSQL accepts connections",
     () => Promise.resolve(spawnSync("env", command("pg_isready", "-d", url)).status === 0),
   );
-  for (const at of [1, 2]) {
+  for (let at = 1; at <= standbys; at++) {
     execFileSync(
       "env",
       command("pg_basebackup", "-d", url, "-D", `${at}`, "--write-recovery-conf", "-c", "fast"),

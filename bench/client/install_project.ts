@@ -1,8 +1,9 @@
 import { execFileSync } from "node:child_process";
+import { basename } from "node:path";
 
 /**
  * Returns a temporary project with walraft's npm package, which is built if `source` is a directory.
- * @param files the application's files in this directory
+ * @param files the application's files, relative to this directory
  */
 export function installProject(
   stack: AsyncDisposableStack,
@@ -18,6 +19,6 @@ export function installProject(
   Deno.writeTextFileSync(`${cwd}/package.json`, "{}");
   const install = ["install", "--ignore-scripts", "--no-audit", "--omit=optional"];
   execFileSync("npm", [...install, tarball!.name, ...packages], { cwd });
-  for (const file of files) Deno.copyFileSync(new URL(file, import.meta.url), `${cwd}/${file}`);
+  for (const file of files) Deno.copyFileSync(new URL(file, import.meta.url), `${cwd}/${basename(file)}`);
   return cwd;
 }

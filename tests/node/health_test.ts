@@ -1,4 +1,5 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { ClientCluster } from "../support/client_cluster.ts";
 import { metric, NodeCluster } from "../support/node_cluster.ts";
 
 function loseExecutors(cluster: NodeCluster, ...ids: number[]): void {
@@ -88,13 +89,11 @@ Deno.test("a leader stays ready while its quorum responds slowly, but not withou
 const problemsOf = (cluster: NodeCluster, id: number): string =>
   cluster.node(id).member.group.health.problems.map(({ kind, message }) => `${kind}: ${message}`).join("\n");
 
-for (const cure of ["dropped", "overwritten"]) {
+for (const cure of ["dropped", "overwritten", "overwritten after a transaction"]) {
   Deno.test(`a node reports a page that it cannot repair, until the page is ${cure}`, async () => {
     const cluster = await NodeCluster.start(1, { retainMs: 0 });
     await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, body)");
     await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
-    // SQLite reads a page before it overwrites it, unless the page is free.
-    if (cure === "overwritten") await cluster.execute("DELETE FROM t");
     await cluster.checkpoint(1);
     cluster.crash(1);
     const file = cluster.member(1).disk.openFile("db/main.db", "write");
@@ -107,6 +106,12 @@ for (const cure of ["dropped", "overwritten"]) {
     strictEqual(cluster.events.filter(({ name }) => name === "damage_not_repaired").length, 1);
     if (cure === "dropped") await cluster.finish(cluster.node(1).dropDatabase("main", 10_000));
     else {
+      // Overwriting deleted data would read the corrupt page.
+      if (cure === "overwritten") await cluster.execute("DELETE FROM t");
+      else {
+        const { db } = new ClientCluster(cluster);
+        await cluster.finish(db.transaction((tx) => tx.execute("DELETE FROM t")));
+      }
       await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
       await cluster.checkpoint(1);
     }

@@ -66,6 +66,7 @@ export class WriterFixture {
     commits: this.commits,
     events: { event: () => {} },
     largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
+    repair: { hasUnrepairedPage: () => false },
     formats: { isEveryNodeUpgraded: true },
     systemTables: {
       rejection: () => undefined,

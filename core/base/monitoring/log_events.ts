@@ -137,7 +137,7 @@ const DATABASES = {
   ],
   deleted_data_kept: [
     "warn",
-    "A write did not overwrite the pages that it freed, because that might not have fit. Logged once per database.",
+    "A write did not overwrite the pages that it freed, because they might not fit or be corrupt. Logged once per database.",
   ],
   rolled_back: ["info", "A database was rolled back to an earlier point in time."],
   restore_partly_checked: [

@@ -45,6 +45,8 @@ export class Repair {
   readonly #known = new Map<string, Milliseconds>();
   /** The tracked repairs whose last attempt failed, the least recently tried first. */
   readonly #failed = new Map<string, () => Promise<boolean>>();
+  /** The database of each tracked page. */
+  readonly #owners = new Map<string, DatabaseId>();
   #nextRetryMs: Milliseconds = -Infinity;
   repairedCount = 0;
   failedCount = 0;
@@ -56,6 +58,11 @@ export class Repair {
   /** The number of corrupt pages and log entries that could not be repaired, and a description of one. */
   get unrepaired(): { readonly count: number; readonly first: string | undefined } {
     return { count: this.#failed.size, first: this.#failed.keys().next().value };
+  }
+
+  /** Whether the database's file has a corrupt page that could not be repaired. */
+  hasUnrepairedPage(databaseId: DatabaseId): boolean {
+    return this.#failed.size > 0 && this.#failed.keys().some((what) => this.#owners.get(what) === databaseId);
   }
 
   /** Retries one failed repair at a time. Call on every tick. */
@@ -82,6 +89,7 @@ export class Repair {
       if (this.#failed.has(what) && this.#isSuperseded(database, pageNumber)) return true;
       return await this.#repairPage(database, pageNumber);
     });
+    if (this.#known.has(what)) this.#owners.set(what, databaseId);
   }
 
   /** Repairs a corrupt durable log entry. */
@@ -106,6 +114,7 @@ export class Repair {
       this.#failed.delete(what);
       if (isRepaired) {
         this.#known.delete(what);
+        this.#owners.delete(what);
         this.repairedCount++;
         events.event("damage_repaired", { what });
         // A peer is reachable again. Otherwise, each failed repair would wait for another read to fail.

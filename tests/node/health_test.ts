@@ -92,7 +92,10 @@ const problemsOf = (cluster: NodeCluster, id: number): string =>
 for (const cure of ["dropped", "overwritten", "overwritten after a transaction"]) {
   Deno.test(`a node reports a page that it cannot repair, until the page is ${cure}`, async () => {
     const cluster = await NodeCluster.start(1, { retainMs: 0 });
-    await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, body)");
+    // The client creates its table of idempotency keys now, so that this does not reuse the corrupt page later.
+    await cluster.finish(
+      new ClientCluster(cluster).db.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, body)"),
+    );
     await cluster.execute("INSERT INTO t VALUES (1, randomblob(9000))");
     await cluster.checkpoint(1);
     cluster.crash(1);

@@ -8,12 +8,12 @@ import { sharedDirectory } from "../support/shared_directory.ts";
 /** Java programs exit too soon to benefit from the optimizing compiler. */
 const ENV = { JAVA_TOOL_OPTIONS: `-XX:TieredStopAtLevel=1 ${Deno.env.get("JAVA_TOOL_OPTIONS") ?? ""}` };
 
-/** The packages of the Python guide, which need Python 3.13. Tests that name the same list share an environment. */
+/** The packages of the Python guide. Tests that name the same list share an environment. */
 export const GUIDE_PACKAGES = [
   "turso-serverless==0.1.0",
   "sqlalchemy-dqlite==0.8.0",
-  "SQLAlchemy==2.1.10",
-  "alembic==1.20.1",
+  "SQLAlchemy==2.1.11",
+  "alembic==1.21.0",
   "PyMySQL==1.2.4",
 ];
 

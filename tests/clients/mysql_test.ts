@@ -144,7 +144,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
     },
   });
 
-  const python = await installPython("PyMySQL==1.2.0", "SQLAlchemy==2.1.0");
+  const python = await installPython("PyMySQL==1.2.4", "SQLAlchemy==2.1.11");
   await test.step({
     name: "PyMySQL and SQLAlchemy",
     ignore: python === undefined,

@@ -3,19 +3,14 @@ import { equal } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { walraft } from "../cluster/run_walraft.ts";
 import { freePorts } from "../support/free_ports.ts";
-import { isMissing } from "../support/installed_program.ts";
-import { GUIDE_PACKAGES, installWith, run } from "./foreign_programs.ts";
+import { GUIDE_PACKAGES, installPython, run } from "./foreign_programs.ts";
 
 const read = (path: string): string => Deno.readTextFileSync(new URL(path, import.meta.url));
 
 Deno.test({
   name: "the Python guide's drivers keep values exact, migrate, and continue after a leader kill",
-  ignore: await isMissing("python3.13", {
-    command: "micromamba create -p DIR -c conda-forge python=3.13",
-    version: /Python 3\.13/,
-  }),
   async fn() {
-    const python = await installWith("python3.13", ...GUIDE_PACKAGES);
+    const python = await installPython(...GUIDE_PACKAGES);
     if (python === undefined) return;
     await using cluster = await ProcessCluster.empty([
       "--exit-with-parent",

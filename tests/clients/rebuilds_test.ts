@@ -13,7 +13,7 @@ import { WalraftDialect } from "../../net/client/orm/kysely.ts";
 import { PRESENT_PROGRAM } from "../cluster/process_cluster.ts";
 import { sharedCluster } from "../cluster/shared_cluster.ts";
 import { sharedDirectory } from "../support/shared_directory.ts";
-import { hasProgram, installPython, run } from "./foreign_programs.ts";
+import { hasProgram, installWith, run } from "./foreign_programs.ts";
 import { createDrizzleProject, drizzleKit } from "./rebuilds/drizzle_kit.ts";
 
 interface Target {
@@ -179,10 +179,11 @@ async function alembicCases(): Promise<Cases> {
   const packages = [
     "sqlalchemy-libsql==0.2.0",
     "libsql-experimental==0.0.55",
-    "SQLAlchemy==2.1.0",
-    "alembic==1.20.1",
+    "SQLAlchemy==2.1.11",
+    "alembic==1.21.0",
   ];
-  const python = await installPython(...packages);
+  // libsql-experimental has no build for a later Python.
+  const python = await installWith("python3.13", ...packages);
   if (python === undefined) return {};
   return Object.fromEntries(["default", "off-on-connect", "off-after-update"].map((mode) => [
     `Alembic, ${mode}`,

@@ -1,6 +1,5 @@
 /** Sends one table of values through every driver that the manual names. See `values/script.ts`. */
-import { isMissing } from "../support/installed_program.ts";
-import { GUIDE_PACKAGES, hasProgram, installPython, installWith, run } from "./foreign_programs.ts";
+import { GUIDE_PACKAGES, hasProgram, installPython, run } from "./foreign_programs.ts";
 import { installJdbc, JDBC_DRIVERS } from "./jdbc.ts";
 import * as node from "./values/node_drivers.ts";
 import { buildGo, checkDrivers, type Drivers, type Place } from "./values/programs.ts";
@@ -102,11 +101,7 @@ function inPython(
 }
 
 async function pythonDrivers(): Promise<Drivers> {
-  const lacksGuide = await isMissing("python3.13", {
-    command: "micromamba create -p DIR -c conda-forge python=3.13",
-    version: /Python 3\.13/,
-  });
-  const guide = lacksGuide ? undefined : await installWith("python3.13", ...GUIDE_PACKAGES);
+  const guide = await installPython(...GUIDE_PACKAGES);
   const other = await installPython("libsql-client==0.3.1", "libsql==0.1.11");
   return {
     ...guide && {

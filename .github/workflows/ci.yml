@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 150
     # .ci/run installs Debian packages as root. The container test needs privileges to create namespaces.
     container:
-      image: node:24-trixie
+      image: node:26-trixie
       options: --init --privileged
     steps:
       - uses: actions/checkout@v6
@@ -25,8 +25,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -44,6 +51,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - name: Run the first tier
         run: npx -y deno@2.9.6 task test
 
@@ -54,6 +64,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - name: Check that the tag matches the version
         if: github.ref_type == 'tag'
         run: |

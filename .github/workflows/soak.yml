@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
-      image: node:24-trixie
+      image: node:26-trixie
       options: --init --privileged
     env:
       APSW: apsw
@@ -32,7 +32,7 @@ jobs:
     timeout-minutes: 350
     # .ci/soak installs Debian packages as root. The container test needs privileges to create namespaces.
     container:
-      image: node:24-trixie
+      image: node:26-trixie
       options: --init --privileged
     env:
       XDG_CACHE_HOME: /var/cache
@@ -44,8 +44,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -7,7 +7,6 @@ export function hasKeywords(...keywords: readonly [string, ...string[]]): (sql: 
   return (sql) => {
     if (!mention.test(sql)) return false;
     const latest: string[] = [];
-    // The client also runs this on Node.js 20, which has no iterator helpers.
     for (const { text } of tokensOf(sql)) {
       if (latest.push(text) > keywords.length) latest.shift();
       const isMatch = keywords.every((keyword, at) =>

@@ -89,7 +89,7 @@ export interface CommandContext {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Reads a small text file. */
   readonly readFile: (path: string) => string;
-  /** Aborted on Ctrl-C, on SIGTERM, or when the launcher exits. The abort reason identifies the cause. */
+  /** Aborted on Ctrl-C or SIGTERM. The abort reason identifies the cause. */
   readonly signal: AbortSignal;
   readonly version: string;
   /** The URL of main.ts or of the bundle. A node uses this URL to start its executors. */

@@ -9,9 +9,6 @@ import { type Input, type Output, ReaderGone } from "./terminal/output.ts";
 import { visibleLines } from "../common/visible_text.ts";
 import { installedCommand, selfCommand } from "./self_command.ts";
 
-/** How often to check whether the launcher has been killed. */
-const LAUNCHER_POLL_MS = 500;
-
 const PEEK_BYTES = 256 * 1024;
 
 const encoder = new TextEncoder();
@@ -91,10 +88,6 @@ function processContext(entry: string, version: string): CommandContext {
     Deno.addSignalListener(name, () => interrupted.abort(name));
   }
   const environment = Deno.env.toObject();
-  const launcher = Number(environment.WALRAFT_LAUNCHER_PID ?? 0);
-  // Child processes must not inherit this variable, because the launcher is not their parent.
-  Deno.env.delete("WALRAFT_LAUNCHER_PID");
-  if (launcher > 0) watchParent(launcher, () => interrupted.abort("end of the launcher"));
   const ownCommand = selfCommand(environment, Deno.execPath(), entry);
   return {
     output: processOutput(),
@@ -107,14 +100,4 @@ function processContext(entry: string, version: string): CommandContext {
     selfCommand: ownCommand,
     installedCommand: installedCommand(environment) ?? ownCommand,
   };
-}
-
-/** Polls for the parent's exit. The npm launcher forwards signals, but it cannot forward SIGKILL. */
-function watchParent(pid: number, onEnd: () => void): void {
-  const timer = setInterval(() => {
-    if (Deno.ppid === pid) return;
-    clearInterval(timer);
-    onEnd();
-  }, LAUNCHER_POLL_MS);
-  Deno.unrefTimer(timer);
 }

@@ -1,6 +1,6 @@
 /**
  * The typed client for walraft, a distributed SQLite. It needs only `fetch`, `AbortSignal` and `TextDecoder`,
- * and runs in Deno, Node.js 20 or later, Bun, workerd and browsers.
+ * and runs in Deno, Node.js 26 or later, Bun, workerd and browsers.
  *
  * @module
  */

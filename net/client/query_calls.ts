@@ -121,7 +121,6 @@ export function toQueryCall(
   const isRepeatable = typeof sql === "string" && !sql.includes("\0") && index === undefined &&
     asOf === undefined &&
     (level === undefined || level === "linearizable" || level === "stale");
-  // Spreading objects is slow in Node.js 20.
   const { timeoutMs, ownTimeoutMs, signal } = callLimits(options, defaults.timeoutMs);
   return {
     method: "POST",

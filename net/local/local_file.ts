@@ -126,11 +126,10 @@ export class LocalFile {
 
 /**
  * Has SQLite apply and remove the journal or WAL of a process that was killed. Only SQLite can tell by its locks that
- * the process has ended. Node.js 20 has no SQLite, so the file is rejected there.
+ * the process has ended.
  */
 function recover(path: string): void {
   const sqlite = process.getBuiltinModule("node:sqlite");
-  if (sqlite === undefined) return;
   const connection = new sqlite.DatabaseSync(path);
   try {
     // A write transaction also removes a journal that was never completed.

@@ -43,10 +43,7 @@ export interface MountContext {
   /** Returns queries that end with another signal than this context's. */
   queriesUntil?(signal: AbortSignal): ClusterQueries;
   report(message: string): void;
-  /**
-   * Aborted with the name of SIGINT or SIGTERM, or with another reason if the launcher was killed. SIGQUIT also aborts
-   * a mount whose command has not started.
-   */
+  /** Aborted with the name of SIGINT or SIGTERM. SIGQUIT also aborts a mount whose command has not started. */
   readonly signal: AbortSignal;
 }
 

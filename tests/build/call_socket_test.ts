@@ -7,7 +7,7 @@ import { TOKEN, untilMetric } from "../cluster/serving_node.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { isNodeMissing, nodeProject, run } from "./node_project.ts";
 
-const ignore = await isNodeMissing("node");
+const ignore = await isNodeMissing();
 
 /** Runs `node_client/writers.mjs`, which fails unless each of its writes succeeds and is applied once. */
 class Writers implements AsyncDisposable {
@@ -16,10 +16,10 @@ class Writers implements AsyncDisposable {
   #output = "";
   #hasEnded = false;
 
-  constructor(project: string, urls: readonly string[], options: object, node = "node") {
+  constructor(project: string, urls: readonly string[], options: object) {
     const args = ["writers.mjs", JSON.stringify({ urls, options })];
     const pipes = { stdin: "piped", stdout: "piped", stderr: "piped" } as const;
-    this.#child = new Deno.Command(node, { args, cwd: project, ...pipes }).spawn();
+    this.#child = new Deno.Command("node", { args, cwd: project, ...pipes }).spawn();
     this.#errors = new Response(this.#child.stderr).text().finally(() => this.#hasEnded = true);
     const write = (text: string): void => void (this.#output += text);
     void this.#child.stdout.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write }));
@@ -55,12 +55,7 @@ Deno.test("the call socket on three nodes, of which one has a serving process", 
   };
   const processIds = nodes.map((node) => node.processId);
   const settings = JSON.stringify({ urls, token: TOKEN, processIds, tls });
-  await test.step("node", () => run(project, "node", "call_socket.mjs", settings, "with pauses"));
-  await test.step({
-    name: "node-newest",
-    ignore: await isNodeMissing("node-newest"),
-    fn: () => run(project, "node-newest", "call_socket.mjs", settings),
-  });
+  await test.step("node", () => run(project, "node", "call_socket.mjs", settings));
   if (Deno.build.os === "linux") await untilMetric(nodes[0], "serving_reads_total", (count) => count > 100);
 
   await test.step("restarting the leader fails no write, even without keys", async () => {
@@ -98,11 +93,8 @@ Deno.test(
 
     await connect(node.url, { database: "main", ca: ca.text }).execute("CREATE TABLE t (a)");
     await rejects(connect(node.url, { attemptsMax: 1 }).databases(), { code: "tls_error" });
-    for (const program of ["node", "node-newest"] as const) {
-      if (await isNodeMissing(program)) continue;
-      await using writers = new Writers(project, [node.url], { ca: ca.text }, program);
-      await writers.use(node.url, "socket");
-    }
+    await using writers = new Writers(project, [node.url], { ca: ca.text });
+    await writers.use(node.url, "socket");
   },
 );
 

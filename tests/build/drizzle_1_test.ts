@@ -106,7 +106,7 @@ Deno.test("walraft/drizzle and its migrator work with Drizzle 1", async () => {
     await Deno.mkdir(`${directory}/drizzle/${name}`, { recursive: true });
     await Deno.writeTextFile(`${directory}/drizzle/${name}/migration.sql`, text);
   }
-  const packages = [await sharedPackage(), "drizzle-orm@1.0.0-rc.6", "@types/node@20.19.0"];
+  const packages = [await sharedPackage(), "drizzle-orm@1.0.0-rc.6", "@types/node@26.6.13"];
   await run("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", ...packages);
   const options = "--ignoreConfig --strict --skipLibCheck --target es2022 --module nodenext --types node";
   await run(Deno.execPath(), ...TSC, ...options.split(" "), "program.ts");

@@ -5,11 +5,11 @@ import { isMissing } from "../support/installed_program.ts";
 import { sharedDirectory } from "../support/shared_directory.ts";
 import { sharedPackage } from "./shared_builds.ts";
 
-const PACKAGES = ["undici@6.24.1", "@opentelemetry/api@1.9.0", "@opentelemetry/sdk-trace-node@2.0.1"];
+const PACKAGES = ["undici@8.14.1", "@opentelemetry/api@1.9.1", "@opentelemetry/sdk-trace-node@2.12.2"];
 const GUIDE = new URL("../../docs/typescript.md", import.meta.url);
 
-export function isNodeMissing(node: "node" | "node-newest"): Promise<boolean> {
-  return isMissing(node, { command: ".ci/install DIRECTORY", version: /^v/ });
+export function isNodeMissing(): Promise<boolean> {
+  return isMissing("node", { command: "micromamba create -p DIR -c conda-forge nodejs", version: /^v/ });
 }
 
 /** Returns the project's directory. */

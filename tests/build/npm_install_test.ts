@@ -116,8 +116,8 @@ async function demo(user: NewUser, walraft: string): Promise<void> {
 }
 
 /**
- * Checks the launcher's errors in three cases: no network, Windows, and musl Linux. The test simulates the
- * two platforms by patching `process`.
+ * Checks the launcher's errors in four cases: no network, Windows, musl Linux and an old Node.js. The test simulates
+ * the last three by patching `process`.
  */
 async function rejections(user: NewUser, walraft: string): Promise<void> {
   const home = `${user.directory}/second-home`;
@@ -133,6 +133,7 @@ async function rejections(user: NewUser, walraft: string): Promise<void> {
       ],
       [windows, /^walraft: Cannot run natively on Windows yet; install walraft in WSL/],
       [alpine, /^walraft: Cannot run on this Linux system: Deno needs glibc/],
+      ["delete process.execve", /^walraft: Cannot run on Node\.js [\d.]+; install Node\.js 26 or later$/],
     ] as const
   ) {
     const args = ["--import", `data:text/javascript,${encodeURIComponent(change)}`, walraft, "--version"];

@@ -7,19 +7,16 @@ import { existsSync } from "node:fs";
 import { rotating } from "../support/rotation.ts";
 import { copyOfRepository, NewUser, versionOf } from "./new_user.ts";
 
-const NPM_VERSIONS = ["10.9.11", "11.19.1", "12.2.3"];
-/** npm 12 needs a newer Node than many machines have. */
-const NODE = `node-linux-${Deno.build.arch === "aarch64" ? "arm64" : "x64"}@24.24.0`;
+const NPM_VERSIONS = ["11.21.3", "12.2.3"];
 const PAGE = new URL("../../docs/getting-started.md", import.meta.url);
 const IMPORT = `import { connect } from "walraft"; import { local } from "walraft/procedures";
   console.log(typeof connect, (await local().first("SELECT 42 AS a")).a);`;
 
-/** Installs Node and npm from the registry. Returns the user's PATH with the new programs at the front. */
+/** Installs npm from the registry. Returns the user's PATH with it at the front. */
 async function installNpm(user: NewUser, version: string): Promise<string> {
   const directory = `${user.directory}/npm-${version}`;
   await Deno.mkdir(directory);
-  const packages = [`npm@${version}`, `node@npm:${NODE}`];
-  await user.run("npm", ["install", "--ignore-scripts", "--prefix", directory, ...packages], directory);
+  await user.run("npm", ["install", "--ignore-scripts", "--prefix", directory, `npm@${version}`], directory);
   return `${directory}/node_modules/.bin:${user.env.PATH}`;
 }
 

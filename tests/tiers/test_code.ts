@@ -17,7 +17,7 @@ export const PROGRAMS: readonly string[] = [
     "java",
     "litestream",
   ],
-  ...["mariadbd", "minio", "mvn", "mysql", "mysqld", "nginx", "node-newest", "php", "promtool", "python3"],
+  ...["mariadbd", "minio", "mvn", "mysql", "mysqld", "nginx", "php", "promtool", "python3"],
   ...["python3.13", "shellcheck", "sqlite3", "strace", "weed"],
 ];
 /** Protocols have these names too, so their packages' names are searched instead. */

@@ -110,13 +110,7 @@ interface SettingsWrite {
 
 /** Like `compatibilityWrites`, by database. The number of statements does not grow with the number of databases. */
 export function writesOfChanges(changes: ReadonlyMap<string, StoredChange>): SettingsWrite[] {
-  // The client includes this file, and Node.js 20 lacks Map.groupBy.
-  const groups = new Map<string, string[]>();
-  for (const [database, change] of changes) {
-    const key = JSON.stringify(change);
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key)!.push(database);
-  }
+  const groups = Map.groupBy(changes.keys(), (database) => JSON.stringify(changes.get(database)));
   return [...groups].flatMap(([change, databases]) => compatibilityWrites(databases, JSON.parse(change)));
 }
 

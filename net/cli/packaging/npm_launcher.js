@@ -4,7 +4,7 @@
  * The npm package's `walraft` command. It downloads Deno from npm on the first run, and uses Deno to run the
  * program. This file is plain JavaScript without dependencies, because npm links it as is.
  */
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
@@ -18,11 +18,6 @@ const BUILD_SCRIPT = path.join(ROOT, "net/cli/packaging/build_package.ts");
 /** Written by the build script. */
 const PROGRAM = path.join(ROOT, "dist/npm/program");
 const LAUNCH = path.join(PROGRAM, "launch.json");
-/**
- * The signals that the launcher forwards to the program. Terminals, service managers and users send these.
- * Any other signal kills the launcher, and the program then detects that its parent has exited.
- */
-const FORWARDED_SIGNALS = /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"]);
 /** These run for a long time, and read the program's files again meanwhile. */
 const LONG_COMMANDS = ["serve", "cluster", "dev", "demo", "mount"];
 const IS_LINUX = process.platform === "linux";
@@ -59,7 +54,7 @@ function checkLibrary() {
   if (header.glibcVersionRuntime !== undefined) return;
   fail(
     "Cannot run on this Linux system: Deno needs glibc, which systems such as Alpine lack. Use a system or image with glibc, " +
-      "such as Debian or node:24-slim. The client library works without it.",
+      "such as Debian or node:26-slim. The client library works without it.",
   );
 }
 
@@ -257,33 +252,13 @@ function blockingPrefix(deno) {
   return works ? [env, option] : [];
 }
 
-/**
- * Runs Deno as a child process, for Node versions before 22.15, which lack `execve`.
- *
- * @param {string} file
- * @param {string[]} args
- * @param {Record<string, string | undefined>} env
- */
-function runAsChild(file, args, env) {
-  const child = spawn(file, args, {
-    stdio: "inherit",
-    env: { ...env, WALRAFT_LAUNCHER_PID: String(process.pid) },
-  });
-  for (const signal of FORWARDED_SIGNALS) process.on(signal, () => child.kill(signal));
-  if (IS_MOUNT) process.on("SIGUSR1", () => child.kill("SIGUSR1")).on("SIGTSTP", () => {});
-  child.on("error", (error) => fail(`Cannot start ${file}: ${error.message}`));
-  child.on("exit", (code, signal) => {
-    if (signal === null) process.exit(code ?? 1);
-    process.removeAllListeners(signal);
-    process.kill(process.pid, signal);
-  });
-}
-
 if (process.platform === "win32") {
   fail(
     "Cannot run natively on Windows yet; install walraft in WSL. The client library works on Windows.",
   );
 }
+// npm installs the package even if `engines` does not match.
+if (process.execve === undefined) fail(`Cannot run on Node.js ${process.versions.node}; install Node.js 26 or later`);
 const folder = cacheFolder();
 if (!fs.existsSync(LAUNCH)) build(folder);
 const launch = readLaunch();
@@ -311,7 +286,4 @@ if (process.argv[2] === "serve" || IS_MOUNT) {
   const bundles = [program, path.join(path.dirname(program), "walraft_executor.js")];
   spawnSync(file, [...leading, "cache", ...flags, ...bundles], { env, stdio: "ignore" });
 }
-const execve =
-  /** @type {{ execve?: (file: string, args: string[], env: object) => never }} */ (process).execve;
-if (execve === undefined) runAsChild(file, [...leading, ...args], env);
-else execve(file, [file, ...leading, ...args], env);
+process.execve(file, [file, ...leading, ...args], env);

@@ -370,7 +370,6 @@ export class CallRunner {
     const { runtime } = this;
     if (progress?.queued !== undefined) progress.queued.queue.lastUrl = url;
     const isLeader = call !== DISCOVERY && this.#options.discover && cluster.topology.leader === url;
-    // Spreading objects is slow in Node.js 20.
     const attempt: Attempt = {
       url,
       call,

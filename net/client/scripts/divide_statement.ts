@@ -177,7 +177,7 @@ function takeLiteral(builder: PartBuilder, sql: string, start: number, end: numb
   }
 }
 
-/** Node.js 20 lacks `Uint8Array.fromHex`. */
+/** Older browsers lack `Uint8Array.fromHex`. */
 function fromHex(hex: string): Uint8Array {
   return new Uint8Array(hex.length / 2).map((_, at) => parseInt(hex.slice(2 * at, 2 * at + 2), 16));
 }

@@ -15,12 +15,10 @@ import { promisify } from "node:util";
 import { connect } from "walraft";
 
 const { urls, token, processIds, tls } = JSON.parse(process.argv[2]);
-/** The cases that wait for timeouts run with only one version of Node.js. */
-const PAUSING = { skip: process.argv[3] === undefined };
 const ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
 const COUNTER = "SELECT n FROM counter WHERE id = 1";
 const UNKEYED = { idempotencyKey: false };
-const NAME = `node-${parseInt(process.versions.node)}`;
+const NAME = "calls";
 
 const times = (count, work) => Promise.all(Array.from({ length: count }, (_, at) => work(at)));
 const admin = connect(urls, { token, socket: false });
@@ -232,7 +230,6 @@ test("mocks, tracing and fake timers that are installed later see every call", a
 });
 
 test("a MockAgent gets HTTP, and a ProxyAgent gets the socket", async (context) => {
-  if (parseInt(process.versions.undici) > 7) return context.skip("this fetch ignores undici 6");
   const { db, reopen } = await openOnly(urls[0]);
   const { default: undici } = await import("undici");
   const stock = undici.getGlobalDispatcher();
@@ -248,13 +245,14 @@ test("a MockAgent gets HTTP, and a ProxyAgent gets the socket", async (context) 
     client.on("data", (chunk) => tunneled += chunk).pipe(node).pipe(client);
   });
   await once(server.unref().listen(0, "127.0.0.1"), "listening");
-  undici.setGlobalDispatcher(new undici.ProxyAgent(`http://127.0.0.1:${server.address().port}`));
+  const uri = `http://127.0.0.1:${server.address().port}`;
+  undici.setGlobalDispatcher(new undici.ProxyAgent({ uri, proxyTunnel: true }));
   await reopen();
   match(tunneled, /walraft-calls1/);
 });
 
 test("the socket presents the client certificate of the current dispatcher", async (context) => {
-  const key = Symbol.for(`undici.globalDispatcher.${parseInt(process.versions.undici) > 7 ? 2 : 1}`);
+  const key = Symbol.for("undici.globalDispatcher.2");
   const stock = globalThis[key];
   context.after(() => globalThis[key] = stock);
   const { ca } = tls;
@@ -335,7 +333,7 @@ test("a lost response is replayed with a key, and reported without one", async (
   deepStrictEqual(await http.first("SELECT count(*) AS n FROM t WHERE v = 'cut'"), { n: 3 });
 });
 
-test("a silently dropped socket is abandoned", PAUSING, async (context) => {
+test("a silently dropped socket is abandoned", async (context) => {
   const proxy = await startProxy(context);
   const { db } = await openOnly(proxy.url);
   proxy.onResponse = (_, dropped) => void (proxy.onResponse = (_, client) => client !== dropped);
@@ -391,7 +389,7 @@ async function leaderIndex() {
   return urls.indexOf(`http://${(await admin.cluster()).leaderHttpAddress}`);
 }
 
-test("a leader without a majority serves no read", PAUSING, async (context) => {
+test("a leader without a majority serves no read", async (context) => {
   const leader = await leaderIndex();
   const { db, paths } = await openOnly(urls[leader], { attemptsMax: 1 });
   await times(20, () => db.query(COUNTER));
@@ -404,7 +402,7 @@ test("a leader without a majority serves no read", PAUSING, async (context) => {
   ok(paths().includes("socket"));
 });
 
-test("a deposed leader serves no stale read", PAUSING, async (context) => {
+test("a deposed leader serves no stale read", async (context) => {
   const leader = await leaderIndex();
   const { db, paths } = await openOnly(urls[leader]);
   await times(20, () => db.query(COUNTER));

@@ -1,4 +1,4 @@
-// Uses a wide part of the node's code, because each Node.js version may lack something that it needs.
+// Uses a wide part of the node's code, because Node.js may lack something that it needs.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -211,7 +211,7 @@ test("a global dispatcher has the same effect on both transports", async (contex
       seen.push(typeof request.body);
       return dispatch(request, handler);
     });
-    for (const dispatcher of [new undici.ProxyAgent(url), mock, intercepting]) {
+    for (const dispatcher of [new undici.ProxyAgent({ uri: url, proxyTunnel: true }), mock, intercepting]) {
       undici.setGlobalDispatcher(dispatcher);
       seen.push((await db.first("SELECT 1")).a.length);
       await dispatcher.close();

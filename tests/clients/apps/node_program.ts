@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { skipsTests } from "../../support/installed_program.ts";
 
 const ROOT = fileURLToPath(new URL("../../../data/apps/", import.meta.url));
-const NODE_VERSION_MIN = 22;
+const NODE_VERSION_MIN = 26;
 
 /** Returns whether to run the tests that need a recent Node. See `skipsTests`. */
 export async function hasNode(): Promise<boolean> {

@@ -3,7 +3,7 @@ import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER } from "../../../common/call_
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import { toBase64 } from "../../values/json_values.ts";
 import type { Runtime } from "../runtime.ts";
-import { type Dispatcher, findHeader } from "../transport/pool_transport.ts";
+import type { Dispatcher } from "../transport/pool_transport.ts";
 import { CallSocket, IDLE_MS, type Wire } from "./call_socket.ts";
 import type { Opened } from "./socket_opener.ts";
 
@@ -42,8 +42,6 @@ export interface Handshake {
   readonly node: NodeModules;
   readonly runtime: Pick<Runtime, "nowMs" | "startTimer">;
   readonly dispatcher: Dispatcher;
-  /** The version of undici's dispatcher interface. */
-  readonly version: 1 | 2;
   readonly url: string;
   readonly clusterId: string;
   readonly token: string | undefined;
@@ -83,7 +81,7 @@ export async function openSocket(handshake: Handshake): Promise<Opened> {
   return { socket: calls, isProxied: header(DIRECT_HEADER.name) === null };
 }
 
-function upgrade({ node, dispatcher, version, url, clusterId, token }: Handshake, key: string) {
+function upgrade({ node, dispatcher, url, clusterId, token }: Handshake, key: string) {
   const { origin } = new URL(url);
   const path = url.slice(origin.length) + CALLS_PATH;
   const headers = {
@@ -114,35 +112,19 @@ function upgrade({ node, dispatcher, version, url, clusterId, token }: Handshake
       upgrade: "websocket",
       headersTimeout: HANDSHAKE_MS_MAX,
       maxRedirections: 0,
-    }, (version === 1 ? handlerV1 : handlerV2)(onUpgrade, reject));
+    }, handlerOf(onUpgrade, reject));
   }).finally(() => sent.unsubscribe(unref));
 }
 
 type OnUpgrade = (status: number, header: Upgrade["header"], socket: NodeSocket) => void;
 
-type Abort = (reason: Error) => void;
-
-/** undici treats any final status as an ordinary response. The abort closes the connection, and reports the error. */
-function rejectResponse(status: number, abort: Abort): void {
-  if (status >= 200) abort(new Error(`The handshake got the status ${status}`));
-}
-
-function handlerV1(onUpgrade: OnUpgrade, onError: (error: unknown) => void): object {
-  let abort: Abort;
-  return {
-    onConnect: (given: Abort) => abort = given,
-    onHeaders: (status: number) => rejectResponse(status, abort),
-    onUpgrade: (status: number, raw: readonly Uint8Array[], socket: NodeSocket) =>
-      onUpgrade(status, (name) => findHeader(raw, name), socket),
-    onError,
-  };
-}
-
-function handlerV2(onUpgrade: OnUpgrade, onError: (error: unknown) => void): object {
+function handlerOf(onUpgrade: OnUpgrade, onError: (error: unknown) => void): object {
   return {
     onRequestStart: () => {},
-    onResponseStart: (controller: { abort: Abort }, status: number) =>
-      rejectResponse(status, (reason) => controller.abort(reason)),
+    // undici treats any final status as an ordinary response. The abort closes the connection, and reports the error.
+    onResponseStart: (controller: Pick<AbortController, "abort">, status: number) => {
+      if (status >= 200) controller.abort(new Error(`The handshake got the status ${status}`));
+    },
     onRequestUpgrade: (_: unknown, status: number, headers: Record<string, unknown>, socket: NodeSocket) =>
       onUpgrade(status, (name) => headers[name]?.toString() ?? null, socket),
     onResponseError: (_: unknown, error: unknown) => onError(error),

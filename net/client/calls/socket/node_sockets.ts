@@ -1,13 +1,7 @@
 /** Provides call sockets in Node.js, unless something in the process expects to see HTTP requests. */
 import type { HttpReason } from "../call_trace.ts";
 import type { Runtime } from "../runtime.ts";
-import {
-  dispatcherVersion,
-  globalDispatcher,
-  hasKnownUndici,
-  hasStockFetch,
-  PLAIN_VALUE,
-} from "../transport/node_pool.ts";
+import { globalDispatcher, hasKnownUndici, hasStockFetch, PLAIN_VALUE } from "../transport/node_pool.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
 import type { PrivateCa } from "../transport/private_ca.ts";
 import type { CallSocket } from "./call_socket.ts";
@@ -48,7 +42,6 @@ let stockTimers: Pick<typeof globalThis, "setTimeout" | "clearTimeout"> | undefi
 export class NodeSockets implements CallSockets {
   readonly #node: NodeModules;
   readonly #runtime: Pick<Runtime, "nowMs" | "startTimer">;
-  readonly #version: 1 | 2;
   readonly #ca: PrivateCa | undefined;
   /** Tracing libraries subscribe to these channels. */
   readonly #channels: readonly { readonly hasSubscribers: boolean }[];
@@ -59,27 +52,16 @@ export class NodeSockets implements CallSockets {
   >();
   #plainToken: string | undefined;
 
-  /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
+  /** Returns undefined in other runtimes, and for an unknown version of undici. */
   static open(nowMs: Runtime["nowMs"], ca?: PrivateCa): NodeSockets | undefined {
     if (!hasKnownUndici()) return undefined;
     const runtime = { nowMs, startTimer: startStockTimer };
-    return new NodeSockets(
-      Reflect.get(globalThis, "process") as NodeModules,
-      runtime,
-      dispatcherVersion(),
-      ca,
-    );
+    return new NodeSockets(Reflect.get(globalThis, "process") as NodeModules, runtime, ca);
   }
 
-  constructor(
-    node: NodeModules,
-    runtime: Pick<Runtime, "nowMs" | "startTimer">,
-    version: 1 | 2,
-    ca?: PrivateCa,
-  ) {
+  constructor(node: NodeModules, runtime: Pick<Runtime, "nowMs" | "startTimer">, ca?: PrivateCa) {
     this.#node = node;
     this.#runtime = runtime;
-    this.#version = version;
     this.#ca = ca;
     const diagnostics = node.getBuiltinModule("node:diagnostics_channel");
     this.#channels = REQUEST_EVENTS.map((event) => diagnostics.channel(`undici:request:${event}`));
@@ -95,7 +77,7 @@ export class NodeSockets implements CallSockets {
     if (!isForced && this.#channels.some((channel) => channel.hasSubscribers)) return "tracing";
     if (!hasStockTimeout()) return "timers";
     if (clusterId === undefined) return "connecting";
-    const dispatcher = this.#ca?.dispatcher ?? globalDispatcher(this.#version);
+    const dispatcher = this.#ca?.dispatcher ?? globalDispatcher();
     if (dispatcher === undefined) return "fetch";
     if (!isForced && hasPoolRules(dispatcher)) return "pool";
     if (!this.#isPlain(token)) return "call";
@@ -103,8 +85,8 @@ export class NodeSockets implements CallSockets {
     const nowMs = this.#runtime.nowMs();
     const socket = opener.current(dispatcher, isForced);
     if (typeof socket !== "string" && !opener.isAging(nowMs)) return socket;
-    const [node, runtime, version] = [this.#node, this.#runtime, this.#version];
-    const open = () => openSocket({ node, runtime, dispatcher, version, url, clusterId, token });
+    const [node, runtime] = [this.#node, this.#runtime];
+    const open = () => openSocket({ node, runtime, dispatcher, url, clusterId, token });
     opener.onMissed(nowMs, isForced, open);
     return socket;
   }

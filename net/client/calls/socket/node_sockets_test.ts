@@ -51,7 +51,7 @@ function open() {
   globalThis.setTimeout = (() => "new Timeout(") as never;
   const [agent, runtime, clusterId] = [new Agent(), new ManualRuntime(), crypto.randomUUID()];
   Reflect.set(globalThis, KEY, agent);
-  const newClient = () => new NodeSockets(process as NodeModules, runtime, 2);
+  const newClient = () => new NodeSockets(process as NodeModules, runtime);
   const client = newClient();
   /** Makes calls, and returns the path of the last one. */
   const call = async (count = 1, isForced = false, sockets = client): Promise<string> => {
@@ -206,10 +206,9 @@ Deno.test("a pool with a rule that the socket would evade keeps HTTP", async () 
     maxRequestsPerClient: 100,
     clientTtl: 60_000,
     pipelining: 0,
-    interceptors: { Client: [] },
   };
   for (const [name, value] of Object.entries(strict)) equal(await pathWith({ [name]: value }), "pool", name);
   equal(await pathWith({}, function ownFactory() {}), "pool");
   const lenient = { headersTimeout: 300_000, bodyTimeout: 0, keepAliveTimeout: 4_000, maxResponseSize: -1 };
-  equal(await pathWith({ ...lenient, pipelining: 10, connections: null, interceptors: [] }), "socket");
+  equal(await pathWith({ ...lenient, pipelining: 10, connections: null }), "socket");
 });

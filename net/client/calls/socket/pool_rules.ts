@@ -46,7 +46,5 @@ function hasRule(options: object): boolean {
   const get = (name: string) => Reflect.get(options, name);
   // Without pipelining, undici closes the connection after each request.
   if (get("pipelining") === 0) return true;
-  // In undici 6, this name is both an option and every dispatcher's list of built-in interceptors.
-  if (get("interceptors") && !Array.isArray(get("interceptors"))) return true;
   return Object.entries(RULE_BELOW).some(([name, limit]) => get(name) > 0 && get(name) < limit);
 }

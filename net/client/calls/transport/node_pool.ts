@@ -12,11 +12,8 @@ interface NodeProcess {
 }
 
 /** The major versions of undici, the library behind `fetch`, whose dispatchers have been checked. */
-const KNOWN_VERSIONS = /^[678]\./;
-const DISPATCHER_KEYS = {
-  1: Symbol.for("undici.globalDispatcher.1"),
-  2: Symbol.for("undici.globalDispatcher.2"),
-};
+const KNOWN_VERSIONS = /^8\./;
+const DISPATCHER_KEY = Symbol.for("undici.globalDispatcher.2");
 /** Other dispatchers may mock a request or resend it, and treat a string differently from the stream of `fetch`. */
 const PLAIN_DISPATCHERS: ReadonlySet<string> = new Set(["Agent", "ProxyAgent", "EnvHttpProxyAgent"]);
 /** `fetch` trims, encodes, normalizes or rejects other values and paths. */
@@ -35,7 +32,7 @@ export class NodePool {
   /** By node URL. The value is undefined until `fetch` has shown how it would send a request there. */
   readonly #habits = new Map<string, FetchHabits | undefined>();
 
-  /** Returns undefined in other runtimes, before Node.js 20.16, and for an unknown version of undici. */
+  /** Returns undefined in other runtimes, and for an unknown version of undici. */
   static open(
     fetch: (url: string, init: RequestInit) => Promise<Response>,
     dispatcher?: Dispatcher,
@@ -63,7 +60,7 @@ export class NodePool {
     if (!isPlain || !hasStockFetch()) return undefined;
     const habits = this.#habits.get(url);
     if (habits === undefined) return void this.#observeFetch(url);
-    const dispatcher = this.#dispatcher ?? globalDispatcher(habits.version);
+    const dispatcher = this.#dispatcher ?? globalDispatcher();
     return dispatcher && poolTransport(dispatcher, habits, this.#zlib);
   }
 
@@ -80,12 +77,8 @@ export class NodePool {
     if (this.#habits.has(url) || this.#habits.size >= URLS_MAX) return;
     this.#habits.set(url, undefined);
     const dispatcher: Dispatcher = {
-      dispatch: ({ origin, headers }, handler) => {
-        this.#habits.set(url, {
-          origin,
-          headers: { ...headers },
-          version: "onRequestStart" in handler ? 2 : 1,
-        });
+      dispatch: ({ origin, headers }) => {
+        this.#habits.set(url, { origin, headers: { ...headers } });
         throw new Error("This request only shows the headers");
       },
     };
@@ -103,11 +96,6 @@ export function hasKnownUndici(): boolean {
   return KNOWN_VERSIONS.test(node?.versions?.undici ?? "") && node?.getBuiltinModule !== undefined;
 }
 
-/** Returns the version of the dispatcher interface that Node.js's `fetch` uses. */
-export function dispatcherVersion(): FetchHabits["version"] {
-  return parseInt(nodeProcess()?.versions?.undici ?? "") >= 8 ? 2 : 1;
-}
-
 /** A mock or a framework can replace `fetch` at any time, and can disguise it with its own `toString`. */
 export function hasStockFetch(): boolean {
   const { fetch } = globalThis;
@@ -118,8 +106,8 @@ export function hasStockFetch(): boolean {
 }
 
 /** Returns the dispatcher behind `fetch`, unless it may mock or resend a request. */
-export function globalDispatcher(version: FetchHabits["version"]): Dispatcher | undefined {
-  const dispatcher: Dispatcher | undefined = Reflect.get(globalThis, DISPATCHER_KEYS[version]);
+export function globalDispatcher(): Dispatcher | undefined {
+  const dispatcher: Dispatcher | undefined = Reflect.get(globalThis, DISPATCHER_KEY);
   // `compose()` keeps the class, but replaces the method.
   const isPlain = dispatcher !== undefined && PLAIN_DISPATCHERS.has(dispatcher.constructor?.name) &&
     dispatcher.dispatch === Object.getPrototypeOf(dispatcher).dispatch;

@@ -14,8 +14,8 @@ class Agent {
 }
 
 /** Returns a pool in a process that looks like Node.js, until the result is disposed. */
-function open(version: 1 | 2 = 1) {
-  const key = Symbol.for(`undici.globalDispatcher.${version}`);
+function open() {
+  const key = Symbol.for("undici.globalDispatcher.2");
   const { fetch } = globalThis;
   globalThis.fetch = () => Promise.reject(new Error("internal/deps/undici"));
   const agent = new Agent();
@@ -26,7 +26,7 @@ function open(version: 1 | 2 = 1) {
     observed.push(url);
     const { dispatcher } = await (init as { dispatcher: Dispatcher });
     const options = { origin: new URL(url).origin, headers: { "user-agent": "node" } };
-    dispatcher.dispatch(options as never, version === 1 ? {} : { onRequestStart() {} });
+    dispatcher.dispatch(options as never, {});
     throw new Error(`${url} was sent`);
   });
   const transportFor = (request: Partial<NodeRequest> = {}, path = "/v1/a?b=1") =>
@@ -39,17 +39,15 @@ function open(version: 1 | 2 = 1) {
 }
 
 Deno.test("NodePool uses the global dispatcher once fetch has shown its headers for the node", async () => {
-  for (const version of [1, 2] as const) {
-    using fixture = open(version);
-    const { agent, observed, transportFor } = fixture;
-    deepStrictEqual([transportFor(), transportFor(), observed], [undefined, undefined, ["http://a/livez"]]);
-    await undefined;
-    transportFor()!("http://a", "/v1", REQUEST, () => undefined);
-    deepStrictEqual(agent.requests, [{
-      origin: "http://a",
-      headers: { "user-agent": "node", accept: "a b" },
-    }]);
-  }
+  using fixture = open();
+  const { agent, observed, transportFor } = fixture;
+  deepStrictEqual([transportFor(), transportFor(), observed], [undefined, undefined, ["http://a/livez"]]);
+  await undefined;
+  transportFor()!("http://a", "/v1", REQUEST, () => undefined);
+  deepStrictEqual(agent.requests, [{
+    origin: "http://a",
+    headers: { "user-agent": "node", accept: "a b" },
+  }]);
 });
 
 Deno.test("NodePool leaves every unfamiliar request, dispatcher and fetch to fetch", async () => {
@@ -80,9 +78,13 @@ Deno.test("NodePool opens only in a version of Node.js whose undici is known", (
     return NodePool.open(fetch) instanceof NodePool;
   };
   try {
-    equal(opens("7.0.0", Object), false);
+    equal(opens("8.0.0", Object), false);
     Reflect.deleteProperty(globalThis, "Deno");
-    deepStrictEqual([opens("7.0.0", Object), opens("60.0.0", Object), opens("6.0.0")], [true, false, false]);
+    deepStrictEqual([opens("8.0.0", Object), opens("80.0.0", Object), opens("7.0.0", Object)], [
+      true,
+      false,
+      false,
+    ]);
   } finally {
     names.forEach((name, at) => Object.defineProperty(globalThis, name, descriptors[at]!));
   }

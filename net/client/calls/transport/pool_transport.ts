@@ -16,10 +16,7 @@ export interface Dispatcher {
 }
 
 /** How `fetch` sends a request to one node. */
-export interface FetchHabits extends Pick<DispatchOptions, "origin" | "headers"> {
-  /** The version of undici's dispatcher interface. */
-  readonly version: 1 | 2;
-}
+export type FetchHabits = Pick<DispatchOptions, "origin" | "headers">;
 
 /** The transport applies no backpressure, so its sinks must be synchronous. */
 export function poolTransport(dispatcher: Dispatcher, habits: FetchHabits, zlib: Zlib): Transport {
@@ -32,7 +29,7 @@ export function poolTransport(dispatcher: Dispatcher, habits: FetchHabits, zlib:
       headers: Object.assign({}, habits.headers, headers),
       body,
       maxRedirections: 0,
-    }, habits.version === 1 ? handlerV1(exchange) : handlerV2(exchange));
+    }, handlerOf(exchange));
     return exchange;
   };
 }
@@ -101,18 +98,7 @@ class PoolExchange implements Exchange, BodyReceiver {
   }
 }
 
-function handlerV1(exchange: PoolExchange): object {
-  return {
-    onConnect: (cancel: () => void) => exchange.onStart(cancel),
-    onHeaders: (status: number, raw: readonly Uint8Array[]) =>
-      exchange.onHeaders(status, (name) => findHeader(raw, name)),
-    onData: (chunk: Uint8Array) => exchange.body.write(chunk),
-    onComplete: () => exchange.body.end(),
-    onError: (error: unknown) => exchange.fail(error),
-  };
-}
-
-function handlerV2(exchange: PoolExchange): object {
+function handlerOf(exchange: PoolExchange): object {
   return {
     onRequestStart: (controller: Pick<AbortController, "abort">) =>
       exchange.onStart(() => controller.abort(new Error("The request was aborted"))),
@@ -122,12 +108,4 @@ function handlerV2(exchange: PoolExchange): object {
     onResponseEnd: () => exchange.body.end(),
     onResponseError: (_: unknown, error: unknown) => exchange.fail(error),
   };
-}
-
-/** @param raw names and values in turn, as Node.js buffers */
-export function findHeader(raw: readonly Uint8Array[], name: string): string | null {
-  const values = raw.filter((_, at) =>
-    at % 2 === 1 && raw[at - 1]!.length === name.length && String(raw[at - 1]).toLowerCase() === name
-  );
-  return values.length === 0 ? null : values.join(", ");
 }

@@ -1,4 +1,4 @@
-/** Drives both of undici's handler interfaces by hand. `tests/build/node_client` uses undici itself. */
+/** Drives undici's handler interface by hand. `tests/build/node_client` uses undici itself. */
 import { deepStrictEqual, equal, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import zlib from "node:zlib";
@@ -9,12 +9,12 @@ import type { OnHead } from "./transport.ts";
 const TEXT = "é😀".repeat(20_000);
 
 /** Sends a request, and returns the functions with which a dispatcher reports its progress. */
-function open(version: 1 | 2, onHead?: OnHead) {
+function open(onHead?: OnHead) {
   const seen = { options: {}, chunks: [] as Uint8Array[], heads: 0, cancels: 0 };
   let handler: { readonly [name: string]: (...args: unknown[]) => void } = {};
   const dispatch = (options: object, given: object): void =>
     void ([seen.options, handler] = [options, given as never]);
-  const habits = { origin: "http://a", headers: { accept: "*/*", "user-agent": "node" }, version };
+  const habits = { origin: "http://a", headers: { accept: "*/*", "user-agent": "node" } };
   const request = { method: "POST", headers: { accept: "application/json" }, body: "{}" };
   const exchange = poolTransport({ dispatch }, habits, zlib as unknown as Zlib)(
     "http://a/prefix",
@@ -26,34 +26,21 @@ function open(version: 1 | 2, onHead?: OnHead) {
     },
   );
   const abort = () => seen.cancels++;
-  const call = (v1: string, v2: string, ...args: unknown[]): void =>
-    version === 1 ? handler[v1]!(...args) : handler[v2]!({}, ...args);
   return {
     seen,
     exchange,
-    start: () => version === 1 ? handler.onConnect!(abort) : handler.onRequestStart!({ abort }),
-    head(status: number, headers: Record<string, string> = {}): void {
-      const raw = Object.entries(headers).flatMap(([name, value]) => [name.toUpperCase(), value]);
-      call(
-        "onHeaders",
-        "onResponseStart",
-        status,
-        version === 1 ? raw.map((each) => Buffer.from(each)) : headers,
-      );
-    },
-    data: (chunk: string | Uint8Array) => call("onData", "onResponseData", Buffer.from(chunk)),
-    end: () => call("onComplete", "onResponseEnd"),
-    fail: (error: unknown) => call("onError", "onResponseError", error),
+    start: () => handler.onRequestStart!({ abort }),
+    head: (status: number, headers: Record<string, string> = {}) =>
+      handler.onResponseStart!({}, status, headers),
+    data: (chunk: string | Uint8Array) => handler.onResponseData!({}, Buffer.from(chunk)),
+    end: () => handler.onResponseEnd!({}),
+    fail: (error: unknown) => handler.onResponseError!({}, error),
   };
 }
 
-function testBoth(name: string, body: (version: 1 | 2) => Promise<void>): void {
-  for (const version of [1, 2] as const) Deno.test(`${name} (interface ${version})`, () => body(version));
-}
-
-testBoth("the pool sends the headers of fetch, and returns the final response", async (version) => {
+Deno.test("the pool sends the headers of fetch, and returns the final response", async () => {
   for (const [status, isOk] of [[200, true], [300, false]] as const) {
-    const { seen, exchange, start, head, data, end } = open(version);
+    const { seen, exchange, start, head, data, end } = open();
     start();
     head(103);
     head(status, { vary: "link", date: "today", link: "next" });
@@ -73,9 +60,9 @@ testBoth("the pool sends the headers of fetch, and returns the final response", 
   }
 });
 
-testBoth("an aborted request is canceled once, even before it has a connection", async (version) => {
+Deno.test("an aborted request is canceled once, even before it has a connection", async () => {
   for (const hasStarted of [true, false]) {
-    const { seen, exchange, start, head, data } = open(version);
+    const { seen, exchange, start, head, data } = open();
     if (hasStarted) [start, () => head(200)].forEach((step) => step());
     exchange.abort(new Error("first"));
     exchange.abort(new Error("second"));
@@ -86,27 +73,27 @@ testBoth("an aborted request is canceled once, even before it has a connection",
   }
 });
 
-testBoth("an error from the network, the head's check or the sink fails the exchange", async (version) => {
+Deno.test("an error from the network, the head's check or the sink fails the exchange", async () => {
   const cause = new Error("failed");
   const fail = (): never => {
     throw cause;
   };
   for (const onHead of [fail, () => fail]) {
-    const { seen, exchange, start, head, data } = open(version, onHead);
+    const { seen, exchange, start, head, data } = open(onHead);
     start();
     head(200);
     data("body");
     await rejects(exchange.response, cause);
     equal(seen.cancels, 1);
   }
-  const broken = open(version);
+  const broken = open();
   broken.fail(cause);
   await rejects(broken.exchange.response, { message: "fetch failed", cause });
 });
 
 Deno.test("the pool decodes the bodies that fetch decodes, and passes on the others", async () => {
   const receive = async (coding: string, bytes: string | Uint8Array): Promise<string> => {
-    const { seen, exchange, head, data, end } = open(1);
+    const { seen, exchange, head, data, end } = open();
     head(200, { "content-encoding": coding });
     for (const chunk of ["", bytes.slice(0, 1), bytes.slice(1)]) data(chunk);
     end();

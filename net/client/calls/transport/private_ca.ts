@@ -1,7 +1,7 @@
 /** Implements the `ca` option. `fetch` has no standard option for it, so each runtime needs its own. */
 import { invalidArgument } from "../../walraft_error.ts";
 import type { Dispatcher } from "./pool_transport.ts";
-import { dispatcherVersion, globalDispatcher } from "./node_pool.ts";
+import { globalDispatcher } from "./node_pool.ts";
 
 /** PEM text, which can contain several certificates. */
 export type Certificates = string | Uint8Array | readonly (string | Uint8Array)[];
@@ -48,7 +48,7 @@ function trust(pem: string): PrivateCa {
   if (bun !== undefined) return { pem, init: { tls: { ca: pem } } };
   // Node.js creates its global dispatcher on first use, and does not export the class.
   new Headers();
-  const Agent = globalDispatcher(dispatcherVersion())?.constructor;
+  const Agent = globalDispatcher()?.constructor;
   if (Agent?.name !== "Agent") {
     throw unusable(
       "it needs Deno, Bun, or Node.js without a proxy or a custom dispatcher; " +

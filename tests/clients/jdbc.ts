@@ -5,8 +5,8 @@ import { run } from "./foreign_programs.ts";
 
 /** The Maven coordinates and URL scheme of each driver. */
 export const JDBC_DRIVERS = [
-  { name: "mysql-connector-j", group: "com.mysql", version: "9.4.0", scheme: "mysql" },
-  { name: "mariadb-java-client", group: "org.mariadb.jdbc", version: "3.5.6", scheme: "mariadb" },
+  { name: "mysql-connector-j", group: "com.mysql", version: "26.10.0", scheme: "mysql" },
+  { name: "mariadb-java-client", group: "org.mariadb.jdbc", version: "4.0.0", scheme: "mariadb" },
 ] as const;
 const PROGRAMS = ["MysqlCall", "MysqlClient", "MysqlFailover", "MysqlValues"];
 
@@ -21,7 +21,7 @@ async function downloadDrivers(directory: string): Promise<void> {
 
 function compilePrograms(directory: string): Promise<string> {
   const sources = PROGRAMS.map((name) => `${import.meta.dirname}/${name}.java`);
-  return run("javac", "-encoding", "UTF-8", "-d", directory, ...sources);
+  return run("javac", "--release", "25", "-d", directory, ...sources);
 }
 
 /**

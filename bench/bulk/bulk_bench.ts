@@ -19,7 +19,7 @@ import { ratioText } from "../support/versions.ts";
 import { makeRows, writeFiles } from "./bulk_data.ts";
 import { type Setting, sqlite3, type Work, type Workload, WORKLOADS } from "./bulk_workloads.ts";
 
-const PACKAGES = ["@libsql/client@0.17.4", "postgres@4.4.0"];
+const PACKAGES = ["@libsql/client@0.18.0", "postgres@4.4.0"];
 
 const { values: options } = parseArgs({
   options: {

@@ -26,7 +26,7 @@ import { installProject } from "./install_project.ts";
 import { LEADER_HEAD, leaderCells, type LeaderUsage, leaderUsage, usageSince } from "./leader_usage.ts";
 
 const FILES = ["application.mjs", "checkout.mjs", "page.mjs"];
-const PACKAGES = ["kysely@0.28.20", "mysql2@3.27.0", "postgres@4.4.0"];
+const PACKAGES = ["kysely@0.29.10", "mysql2@3.27.0", "postgres@4.4.0"];
 /** A writer stays in an executor for a while after a large batch, so single calls are measured first. */
 const LOADS = [
   ...[1, 64].flatMap((calls) =>

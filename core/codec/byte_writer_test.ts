@@ -1,5 +1,5 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionError } from "../base/assert.ts";
 import { ByteReader } from "./byte_reader.ts";
 import { ByteWriter } from "./byte_writer.ts";
@@ -29,7 +29,7 @@ Deno.test("ByteWriter patches a length known only later", () => {
   deepEqual([...writer.finish()], [2, 0, 0, 0, 9, 9]);
 });
 
-Deno.test("ByteReader reads back any fields that ByteWriter wrote", () => {
+Deno.test("ByteReader reads back any fields that ByteWriter wrote", async () => {
   const fields = fc.record({
     u8: fc.nat(0xff),
     u16: fc.nat(0xffff),
@@ -40,7 +40,7 @@ Deno.test("ByteReader reads back any fields that ByteWriter wrote", () => {
     bytes: fc.uint8Array({ maxLength: 300 }),
     text: fc.string({ unit: "binary", maxLength: 40 }),
   });
-  fc.assert(fc.property(fields, fc.nat(64), (value, capacityBytes) => {
+  await fc.assert(fc.property(fields, fc.nat(64), (value, capacityBytes) => {
     const writer = new ByteWriter(capacityBytes).u8(value.u8).u16(value.u16).u32(value.u32).u64(value.u64);
     writer.i64(value.i64).f64(value.f64).bytesWithLength(value.bytes).text(value.text);
     const reader = new ByteReader(writer.finish());

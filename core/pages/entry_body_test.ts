@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32 } from "../codec/crc32.ts";
 import {
   decodeEntryBody,
@@ -69,9 +69,9 @@ Deno.test("decodeEntryBody() rejects a newer version and reports its number", ()
   throws(() => decodeEntryBody(bytes), /version 2/);
 });
 
-Deno.test("decodeEntryBody() either succeeds or throws EntryBodyError for any input", () => {
+Deno.test("decodeEntryBody() either succeeds or throws EntryBodyError for any input", async () => {
   const [valid] = encodePages([frame(1, 1)], options);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(79), (noise, at) => {
       for (const bytes of [noise, mutate((valid as Uint8Array).slice(), noise, at)]) {
         try {

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pageIndexOf } from "../../tests/support/page_index_of.ts";
 import { Database } from "./database.ts";
 import { FeedCursor, versionCount } from "./feed.ts";
@@ -96,7 +96,7 @@ Deno.test("a feed holds only the versions that are not checkpointed", () => {
   deepStrictEqual([bench.database.oldestPosition, bench.database.pageCount], [undefined, 50]);
 });
 
-Deno.test("a consumer locates every page, however late it joins and however rarely it updates (promises 2, 3, 4)", () => {
+Deno.test("a consumer locates every page, however late it joins and however rarely it updates (promises 2, 3, 4)", async () => {
   const step = fc.oneof(
     {
       weight: 6,
@@ -111,7 +111,7 @@ Deno.test("a consumer locates every page, however late it joins and however rare
       arbitrary: fc.record({ do: fc.constantFrom("publish", "follow", "join", "checkpoint", "lose") }),
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const bench = new Bench();
       const { database } = bench;

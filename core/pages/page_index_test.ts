@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Feed } from "./feed.ts";
 import { PageIndex, ZERO_PAGE } from "./page_index.ts";
 import { newestAt } from "../../tests/support/page_index_of.ts";
@@ -90,12 +90,12 @@ function locateSlowly(entries: readonly Entry[], page: number, at: number): numb
   return found;
 }
 
-Deno.test("PageIndex agrees with a slow model over random entries", () => {
+Deno.test("PageIndex agrees with a slow model over random entries", async () => {
   const drawn = fc.record({
     pages: fc.uniqueArray(fc.integer({ min: 1, max: 12 }), { minLength: 1 }),
     size: fc.integer({ min: 1, max: 12 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(drawn, { maxLength: 30 }), (steps) => {
       const pages = new PageIndex();
       const entries: Entry[] = [];

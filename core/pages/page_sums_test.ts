@@ -1,5 +1,5 @@
 import { deepStrictEqual, rejects, strictEqual, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SimDisk, type SimOperation } from "../../tests/support/sim_disk.ts";
 import { PageSumReader, PageSumWriter, sumFile } from "./page_sums.ts";
 
@@ -23,7 +23,7 @@ async function write(disk: SimDisk, sums: Iterable<number>): Promise<void> {
 Deno.test("PageSumReader reads back PageSumWriter's checksums across many blocks", async () => {
   const disk = openDisk();
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.integer({ min: 0, max: 100_000 }),
       fc.integer(),
       fc.array(fc.integer({ min: 1, max: 110_000 }), { minLength: 200, maxLength: 400 }),

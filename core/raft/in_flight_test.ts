@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InFlight } from "./in_flight.ts";
 
 Deno.test("InFlight is full at either its count limit or its byte limit", () => {
@@ -22,13 +22,13 @@ Deno.test("InFlight admits one message that exceeds the byte limit", () => {
   strictEqual(window.full, true);
 });
 
-Deno.test("InFlight behaves like a list of messages", () => {
+Deno.test("InFlight behaves like a list of messages", async () => {
   const operation = fc.oneof(
     fc.record({ kind: fc.constant("add" as const), by: fc.integer({ min: 1, max: 3 }), bytes: fc.nat(9) }),
     fc.record({ kind: fc.constant("free" as const), by: fc.integer({ min: -3, max: 9 }), bytes: fc.nat(0) }),
     fc.record({ kind: fc.constant("clear" as const), by: fc.constant(0), bytes: fc.nat(0) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 4 }), fc.array(operation, { maxLength: 40 }), (max, run) => {
       const window = new InFlight(max, 20);
       let model: { index: number; bytes: number }[] = [];

@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { logOf, membershipOf, type MemoryLog } from "../../tests/support/raft_node.ts";
 import { encodeMembership } from "./membership.ts";
 import { LogTail } from "./log_tail.ts";
@@ -66,9 +66,9 @@ Deno.test("LogTail.reset() adopts a log that restarts after a snapshot", () => {
   deepStrictEqual([tail.termAt(40), tail.termAt(39), tail.termAt(41)], [7, undefined, undefined]);
 });
 
-Deno.test("LogTail.lastIndexWithTermAtMost() agrees with a linear search", () => {
+Deno.test("LogTail.lastIndexWithTermAtMost() agrees with a linear search", async () => {
   const steps = fc.array(fc.nat(2), { minLength: 1, maxLength: 12 });
-  fc.assert(fc.property(steps, fc.nat(14), fc.nat(20), fc.nat(8), (rises, from, term, compacted) => {
+  await fc.assert(fc.property(steps, fc.nat(14), fc.nat(20), fc.nat(8), (rises, from, term, compacted) => {
     let last = 1;
     const { driver, tail } = newLog(rises.map((rise) => last += rise));
     const base = Math.min(compacted, driver.lastIndex());
@@ -82,9 +82,9 @@ Deno.test("LogTail.lastIndexWithTermAtMost() agrees with a linear search", () =>
   }));
 });
 
-Deno.test("LogTail equals a plain list under appends, replacements and outputs", () => {
+Deno.test("LogTail equals a plain list under appends, replacements and outputs", async () => {
   const step = fc.record({ kind: fc.constantFrom("append", "cut", "take"), at: fc.nat(9) });
-  fc.assert(fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
     const { driver, tail } = newLog([1]);
     const model = driver.list.map(({ term }) => term);
     let term = 1;

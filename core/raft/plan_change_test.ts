@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { membershipOf } from "../../tests/support/raft_node.ts";
 import {
   decodeMembership,
@@ -115,8 +115,8 @@ const anyChange = fc.oneof(
   }),
 );
 
-Deno.test("planChange(): majorities before and after always share a voter, or the change is joint", () => {
-  fc.assert(fc.property(fc.array(anyChange, { minLength: 1, maxLength: 6 }), (changes) => {
+Deno.test("planChange(): majorities before and after always share a voter, or the change is joint", async () => {
+  await fc.assert(fc.property(fc.array(anyChange, { minLength: 1, maxLength: 6 }), (changes) => {
     const current = membershipOf([1, 2, 3, 4], [5, 6], [7], [8]);
     const { membership } = planChange(current, changes);
     if (membership === undefined) return;

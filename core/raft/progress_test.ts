@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testChainHash } from "../../tests/support/raft_node.ts";
 import { Progress } from "./progress.ts";
 
@@ -75,7 +75,7 @@ Deno.test("Progress leaves the snapshot state as soon as replication can resume 
   deepStrictEqual([progress.state, progress.next], ["replicate", 15]);
 });
 
-Deno.test("Progress keeps match below next and never lowers it, for any sequence of responses", () => {
+Deno.test("Progress keeps match below next and never lowers it, for any sequence of responses", async () => {
   const response = fc.oneof(
     fc.record({ kind: fc.constant("accepted" as const), a: fc.nat(20), b: fc.nat(20) }),
     fc.record({ kind: fc.constant("rejected" as const), a: fc.nat(20), b: fc.nat(20) }),
@@ -83,7 +83,7 @@ Deno.test("Progress keeps match below next and never lowers it, for any sequence
     fc.record({ kind: fc.constant("snapshot" as const), a: fc.nat(20), b: fc.nat(3) }),
     fc.record({ kind: fc.constant("probe" as const), a: fc.nat(20), b: fc.nat(3) }),
   );
-  fc.assert(fc.property(fc.integer({ min: 1, max: 20 }), fc.array(response), (next, responses) => {
+  await fc.assert(fc.property(fc.integer({ min: 1, max: 20 }), fc.array(response), (next, responses) => {
     const progress = newProgress(next);
     for (const { kind, a, b } of responses) {
       const before = progress.match;

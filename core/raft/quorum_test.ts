@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Electorate, isOnlyVoter, majorityValue, quorumValue, voteOutcome } from "./quorum.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
@@ -13,22 +13,22 @@ function slowMajority(voters: readonly number[], valueOf: (id: number) => number
   return candidates.find((value) => voters.filter((id) => valueOf(id) >= value).length * 2 > voters.length)!;
 }
 
-Deno.test("majorityValue() is the largest value a majority has reached", () => {
-  fc.assert(fc.property(ids, values, (voters, of) => {
+Deno.test("majorityValue() is the largest value a majority has reached", async () => {
+  await fc.assert(fc.property(ids, values, (voters, of) => {
     strictEqual(majorityValue(voters, (id) => of[id]!), slowMajority(voters, (id) => of[id]!));
   }));
 });
 
-Deno.test("quorumValue() of a joint configuration needs both majorities", () => {
-  fc.assert(fc.property(ids, ids, values, (voters, votersOutgoing, of) => {
+Deno.test("quorumValue() of a joint configuration needs both majorities", async () => {
+  await fc.assert(fc.property(ids, ids, values, (voters, votersOutgoing, of) => {
     const valueOf = (id: number) => of[id]!;
     const slow = Math.min(slowMajority(voters, valueOf), slowMajority(votersOutgoing, valueOf));
     strictEqual(quorumValue({ voters, votersOutgoing }, valueOf), slow);
   }));
 });
 
-Deno.test("quorumValue() treats a joint configuration with identical voter sets like a simple one", () => {
-  fc.assert(fc.property(ids, values, (voters, of) => {
+Deno.test("quorumValue() treats a joint configuration with identical voter sets like a simple one", async () => {
+  await fc.assert(fc.property(ids, values, (voters, of) => {
     const valueOf = (id: number) => of[id]!;
     strictEqual(
       quorumValue({ voters, votersOutgoing: voters }, valueOf),
@@ -52,21 +52,21 @@ function slowOutcome({ voters, votersOutgoing }: Electorate, of: (boolean | unde
   return ends.has(true) ? "won" : "lost";
 }
 
-Deno.test("voteOutcome() is decided exactly when the outstanding votes cannot change it", () => {
+Deno.test("voteOutcome() is decided exactly when the outstanding votes cannot change it", async () => {
   // Use disjoint voter sets. With shared voters, each set might be winnable on its own while no combination
   // of votes wins both.
   const disjoint = fc.tuple(
     fc.uniqueArray(fc.integer({ min: 1, max: 4 }), { maxLength: 4 }),
     fc.uniqueArray(fc.integer({ min: 5, max: 9 }), { maxLength: 4 }),
   );
-  fc.assert(fc.property(disjoint, votes, ([voters, votersOutgoing], of) => {
+  await fc.assert(fc.property(disjoint, votes, ([voters, votersOutgoing], of) => {
     const electorate = { voters, votersOutgoing };
     strictEqual(voteOutcome(electorate, (id) => of[id]), slowOutcome(electorate, of));
   }));
 });
 
-Deno.test("voteOutcome() never contradicts the final result", () => {
-  fc.assert(fc.property(ids, ids, votes, (voters, votersOutgoing, of) => {
+Deno.test("voteOutcome() never contradicts the final result", async () => {
+  await fc.assert(fc.property(ids, ids, votes, (voters, votersOutgoing, of) => {
     const electorate = { voters, votersOutgoing };
     const outcome = voteOutcome(electorate, (id) => of[id]);
     if (outcome !== "open") strictEqual(outcome, slowOutcome(electorate, of));

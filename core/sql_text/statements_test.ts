@@ -1,5 +1,5 @@
 import assert, { deepStrictEqual, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DatabaseSync } from "node:sqlite";
 import {
   keywordOf,
@@ -104,7 +104,7 @@ Deno.test("statementsOf() counts parameters as SQLite numbers them", () => {
   for (const [sql, wanted] of expected) strictEqual(count(sql), wanted, sql);
 });
 
-Deno.test("statementsOf() agrees with SQLite on statement boundaries in random input", () => {
+Deno.test("statementsOf() agrees with SQLite on statement boundaries in random input", async () => {
   const chunk = fc.constantFrom(
     "SELECT",
     " ",
@@ -123,7 +123,7 @@ Deno.test("statementsOf() agrees with SQLite on statement boundaries in random i
     "x'00'",
   );
   const db = new DatabaseSync(":memory:");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(chunk, { maxLength: 12 }), (chunks) => {
       const sql = chunks.join("");
       for (const { text } of statementsOf(sql)) {
@@ -275,8 +275,8 @@ function tryEach(db: DatabaseSync, statements: readonly string[]): void {
   }
 }
 
-Deno.test("StatementScanner's statements have the same effect in SQLite as the original ones", () => {
-  fc.assert(
+Deno.test("StatementScanner's statements have the same effect in SQLite as the original ones", async () => {
+  await fc.assert(
     fc.property(script, (parts) => {
       const cut = scanned(parts.map(([text, separator]) => text + separator).join(""));
       assert.equal(cut.length, parts.length);
@@ -291,7 +291,7 @@ Deno.test("StatementScanner's statements have the same effect in SQLite as the o
   );
 });
 
-Deno.test("StatementScanner returns the same statements however the input is chunked", () => {
+Deno.test("StatementScanner returns the same statements however the input is chunked", async () => {
   const anyText = fc.array(
     fc.constantFrom(
       "'",
@@ -316,7 +316,7 @@ Deno.test("StatementScanner returns the same statements however the input is chu
     ),
     { maxLength: 60 },
   ).map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(anyText, fc.array(fc.integer({ min: 1, max: 5 })), (text, sizes) => {
       const splitter = new StatementScanner();
       const statements = [];

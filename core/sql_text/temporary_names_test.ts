@@ -1,6 +1,6 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { statementsOf } from "./statements.ts";
 import { TemporaryNames } from "./temporary_names.ts";
 
@@ -58,7 +58,7 @@ Deno.test("a rollback restores a discarded name, except by MySQL's rule", () => 
   }
 });
 
-Deno.test("TemporaryNames holds the same objects as SQLite", () => {
+Deno.test("TemporaryNames holds the same objects as SQLite", async () => {
   const statements = ["a", "b"].flatMap((x) =>
     statementsOf(
       `BEGIN; COMMIT; ROLLBACK; SAVEPOINT ${x}; RELEASE ${x}; ROLLBACK TO ${x}; CREATE TABLE ${x} (n);
@@ -84,5 +84,5 @@ Deno.test("TemporaryNames holds the same objects as SQLite", () => {
       );
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });

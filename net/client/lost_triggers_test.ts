@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
-import { Kysely, Migrator, sql } from "kysely";
+import { Kysely, sql } from "kysely";
+import { Migrator } from "kysely/migration";
 import { ClientCluster } from "../../tests/support/client_cluster.ts";
 import type { Database } from "./database.ts";
 import { drizzle } from "./orm/drizzle.ts";

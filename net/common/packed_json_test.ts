@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack, unpack } from "./packed_json.ts";
 
 const overTheWire = (value: unknown): unknown => unpack(JSON.parse(JSON.stringify(pack(value))));
 
-Deno.test("pack() and unpack() round-trip any value, including objects that look like tags", () => {
+Deno.test("pack() and unpack() round-trip any value, including objects that look like tags", async () => {
   const leaf = fc.oneof(
     fc.constant(null),
     fc.boolean(),
@@ -33,7 +33,7 @@ Deno.test("pack() and unpack() round-trip any value, including objects that look
       }),
     ),
   }));
-  fc.assert(fc.property(tree, (value) => assert.deepStrictEqual(overTheWire(value), value)), {
+  await fc.assert(fc.property(tree, (value) => assert.deepStrictEqual(overTheWire(value), value)), {
     numRuns: 2_000,
   });
 });

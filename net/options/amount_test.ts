@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatDuration, formatSize, parseDurationOption, parseSize } from "./amount.ts";
 
 Deno.test("parseDurationOption() requires a unit except for 0", () => {
@@ -45,12 +45,14 @@ Deno.test("parseSize() accepts bytes and binary units", () => {
   for (const [text, bytes] of cases) assert.equal(parseSize(text), bytes, text);
 });
 
-Deno.test("formatted durations and sizes round-trip", () => {
-  fc.assert(fc.property(fc.maxSafeNat(), fc.constantFrom(1, 1_000, 3_600_000, 1024, 2 ** 30), (n, factor) => {
-    const value = Number.isSafeInteger(n * factor) ? n * factor : n;
-    assert.equal(parseDurationOption(formatDuration(value)), value);
-    assert.equal(parseSize(formatSize(value)), value);
-  }));
+Deno.test("formatted durations and sizes round-trip", async () => {
+  await fc.assert(
+    fc.property(fc.maxSafeNat(), fc.constantFrom(1, 1_000, 3_600_000, 1024, 2 ** 30), (n, factor) => {
+      const value = Number.isSafeInteger(n * factor) ? n * factor : n;
+      assert.equal(parseDurationOption(formatDuration(value)), value);
+      assert.equal(parseSize(formatSize(value)), value);
+    }),
+  );
   assert.deepEqual([formatDuration(5_400_000), formatDuration(0), formatDuration(61_000)], [
     "90m",
     "0",

@@ -1,5 +1,5 @@
 import { deepEqual, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Random } from "../../core/base/ports.ts";
 import { backoffMs } from "./reconnect.ts";
 
@@ -11,8 +11,8 @@ Deno.test("backoffMs() doubles up to its maximum", () => {
   deepEqual(waits, [25, 50, 100, 800, 1_000, 1_000]);
 });
 
-Deno.test("backoffMs() jitters the delay between 50% and 100%", () => {
-  fc.assert(
+Deno.test("backoffMs() jitters the delay between 50% and 100%", async () => {
+  await fc.assert(
     fc.property(fc.nat(5_000), fc.double({ min: 0, max: 0.999, noNaN: true }), (failures, value) => {
       const least = backoffMs(failures, range, fixed(0));
       const wait = backoffMs(failures, range, fixed(value));

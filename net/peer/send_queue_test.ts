@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { EncodedFrame } from "./wire/frame.ts";
 import { type Lane, SendQueue } from "./send_queue.ts";
 
@@ -68,7 +68,7 @@ Deno.test("SendQueue skips canceled frames", () => {
   equal(queue.bytes, 10);
 });
 
-Deno.test("SendQueue never exceeds its limit or loses an accepted frame", () => {
+Deno.test("SendQueue never exceeds its limit or loses an accepted frame", async () => {
   const step = fc.oneof(
     fc.record({
       bytes: fc.integer({ min: 1, max: 60 }),
@@ -78,7 +78,7 @@ Deno.test("SendQueue never exceeds its limit or loses an accepted frame", () => 
     fc.constant("take" as const),
     fc.constant("release" as const),
   );
-  fc.assert(fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
     const queue = new SendQueue(200, 50);
     const model: { tag: number; lane: Lane; slot: string | undefined }[] = [];
     const taken: (number | undefined)[] = [];

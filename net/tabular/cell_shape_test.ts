@@ -1,5 +1,5 @@
 import { equal, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { generalShapeOf, ISO_DATE, plainShapeOf, SQLITE_NUMBER } from "./cell_shape.ts";
 import { sized } from "../../tests/support/rotation.ts";
 
@@ -12,9 +12,9 @@ function check(text: string): boolean {
   return true;
 }
 
-Deno.test("plainShapeOf() agrees with the general rules for numbers", () => {
+Deno.test("plainShapeOf() agrees with the general rules for numbers", async () => {
   const unit = fc.constantFrom(..."0001199.-,e ");
-  const texts = fc.sample(fc.string({ unit, maxLength: 18, size: "max" }), {
+  const texts = await fc.sample(fc.string({ unit, maxLength: 18, size: "max" }), {
     seed: 1,
     numRuns: sized(5_000, 20_000),
   });

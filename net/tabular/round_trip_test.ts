@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { memoryFile, utf16 } from "../../tests/support/memory_file.ts";
 import type { SqlValue } from "../client/mod.ts";
 import { inspectFile } from "./inspect_file.ts";
@@ -69,7 +69,7 @@ const parse = (row: string): unknown[] =>
 
 Deno.test("a table round-trips through CSV in every dialect and encoding", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       table,
       dialect,
       async ({ types, rows }, { delimiter, lineEnd, encoding, chunkBytes }) => {

@@ -1,6 +1,6 @@
 /** Tests `export` followed by `load`, with the SQLite build that a real node runs. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { connect, type Database, type SqlValue } from "../../net/client/mod.ts";
 import { runCommand } from "../support/run_command.ts";
 import { sharedCluster } from "./shared_cluster.ts";
@@ -128,14 +128,14 @@ Deno.test("load reads back what export wrote", async (test) => {
 
   await test.step("values that match their columns survive every format", async () => {
     await fc.assert(
-      fc.asyncProperty(tables(false), async (table) => assert.deepEqual(await roundTrip(table), [])),
+      fc.property(tables(false), async (table) => assert.deepEqual(await roundTrip(table), [])),
       settings,
     );
   });
 
   await test.step("other values survive, or export reports them", async () => {
     await fc.assert(
-      fc.asyncProperty(tables(true), async (table) => !(await roundTrip(table)).includes("sql")),
+      fc.property(tables(true), async (table) => !(await roundTrip(table)).includes("sql")),
       settings,
     );
   });

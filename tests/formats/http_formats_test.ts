@@ -3,7 +3,7 @@
  * the API. To accept an intended change, run with UPDATE_FORMATS=1 and review the diff.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JsonEncoder } from "../../core/sql/results/json_encoder.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
 import { NodeError } from "../../core/base/errors.ts";
@@ -105,9 +105,9 @@ function bindThroughJson(json: string): SqlParameter | undefined {
   return Array.isArray(params) ? undefined : (params as Readonly<Record<string, SqlParameter>>).p;
 }
 
-Deno.test("client parameters reach the node with their value and storage class", () => {
+Deno.test("client parameters reach the node with their value and storage class", async () => {
   const boxed = real.map((value) => ({ real: value }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.constant(null), fc.boolean(), int64, real, boxed, text, blob), (value) => {
       const bound = bindThroughJson(JSON.stringify(encodeParameter(value, "p")));
       assert.deepEqual(storageOf(bound), storageOf(value));
@@ -115,14 +115,14 @@ Deno.test("client parameters reach the node with their value and storage class",
   );
 });
 
-Deno.test("response values are unchanged when sent back as parameters", () => {
+Deno.test("response values are unchanged when sent back as parameters", async () => {
   const cases = fc.oneof(
     int64.map((value) => ({ storage: "integer" as const, value: String(value) })),
     real.map((value) => ({ storage: "real" as const, value: Object.is(value, -0) ? "-0" : String(value) })),
     text.map((value) => ({ storage: "text" as const, value })),
     blob.map((value) => ({ storage: "blob" as const, value: value.toHex() })),
   );
-  fc.assert(fc.property(cases, (value) => {
+  await fc.assert(fc.property(cases, (value) => {
     const each = { ...value, json: "" };
     const json = writeJson(each);
     assert.deepEqual(storageOf(bindThroughJson(json)), storageOf(toParameter(each)));

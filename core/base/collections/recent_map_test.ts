@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RecentMap } from "./recent_map.ts";
 
 Deno.test("RecentMap evicts the oldest unused entry first", () => {
@@ -30,9 +30,9 @@ Deno.test("RecentMap evicts an entry even if all entries were used", () => {
   strictEqual(map.set(5, 5), 1);
 });
 
-Deno.test("RecentMap returns every displaced value and never exceeds its capacity", () => {
+Deno.test("RecentMap returns every displaced value and never exceeds its capacity", async () => {
   const step = fc.record({ isSet: fc.boolean(), key: fc.nat(9) });
-  fc.assert(fc.property(fc.integer({ min: 1, max: 6 }), fc.array(step), (countMax, steps) => {
+  await fc.assert(fc.property(fc.integer({ min: 1, max: 6 }), fc.array(step), (countMax, steps) => {
     const map = new RecentMap<number, number>(countMax);
     const held = new Map<number, number>();
     for (const [value, { isSet, key }] of steps.entries()) {

@@ -1,5 +1,5 @@
 import { ok, strictEqual } from "node:assert/strict";
-import fastCheck from "fast-check";
+import * as fastCheck from "fast-check";
 import type { Electorate } from "../../raft/quorum.ts";
 import type { LogMark } from "../call_types.ts";
 import { forkVerdict, type LogMarks } from "./fork_verdict.ts";
@@ -64,14 +64,14 @@ Deno.test("forkVerdict() counts only voters, on both sides of a joint configurat
   );
 });
 
-Deno.test("forkVerdict() always leaves a majority running", () => {
+Deno.test("forkVerdict() always leaves a majority running", async () => {
   const oneMark = fastCheck.record({
     term: fastCheck.integer({ min: 1, max: 2 }),
     hash: fastCheck.integer({ min: 1, max: 2 }),
     committed: fastCheck.boolean(),
   });
   const responses = fastCheck.array(fastCheck.option(oneMark), { minLength: 1, maxLength: 7 });
-  fastCheck.assert(
+  await fastCheck.assert(
     fastCheck.property(responses, (marks) => {
       const voters = marks.map((_, i) => i + 1);
       const known = Object.fromEntries(marks.map((mark, i) => [i + 1, mark]));

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   campaignPauseMs,
   choosePreferred,
@@ -83,15 +83,17 @@ Deno.test("choosePreferred() consistently picks the caught-up voter with the low
   deepStrictEqual(choose({ id: 2, match: 1_000, weight: 1 }, { id: 3, match: 900 }), 3);
 });
 
-Deno.test("chooseSuccessor() does not depend on the order of the candidates", () => {
+Deno.test("chooseSuccessor() does not depend on the order of the candidates", async () => {
   const successor = fc.record({
     match: fc.integer({ min: 700, max: 1_000 }),
     weight: fc.nat(2),
     failureDomain: fc.nat(2),
   });
-  fc.assert(fc.property(fc.array(successor, { minLength: 1, maxLength: 6 }), fc.nat(2), (drawn, domain) => {
-    const list = drawn.map((one, i) => ({ ...one, id: i + 1 }));
-    const leader = { tip: 1_000, failureDomain: domain };
-    deepStrictEqual(chooseSuccessor(list, leader), chooseSuccessor([...list].reverse(), leader));
-  }));
+  await fc.assert(
+    fc.property(fc.array(successor, { minLength: 1, maxLength: 6 }), fc.nat(2), (drawn, domain) => {
+      const list = drawn.map((one, i) => ({ ...one, id: i + 1 }));
+      const leader = { tip: 1_000, failureDomain: domain };
+      deepStrictEqual(chooseSuccessor(list, leader), chooseSuccessor([...list].reverse(), leader));
+    }),
+  );
 });

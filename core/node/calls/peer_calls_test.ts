@@ -1,6 +1,13 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import type { Caller } from "../../base/ports.ts";
-import { decodeResponse, encodeRequest, type PeerHandlers, servePeerCall } from "./peer_calls.ts";
+import {
+  decodeExactly,
+  decodeResponse,
+  encodeExactly,
+  encodeRequest,
+  type PeerHandlers,
+  servePeerCall,
+} from "./peer_calls.ts";
 
 Deno.test("servePeerCall() preserves every type of parameter and response", async () => {
   const integers = [1, -1, 2 ** 40, 2 ** 53 - 1, 9_223_372_036_854_775_807n];
@@ -34,4 +41,10 @@ Deno.test("servePeerCall() rejects unknown methods, including inherited object p
       message: /which this version lacks$/,
     });
   }
+});
+
+// Version 3.1.5 of @msgpack/msgpack rejects these keys, and replaces the surrogate with three characters.
+Deno.test("decodeExactly() preserves a user's keys and a lone surrogate", () => {
+  const value = { constructor: 1, prototype: "a\ud800" };
+  deepStrictEqual(decodeExactly(encodeExactly(value)), value);
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ScriptStopped } from "./script_engine.ts";
 import { scriptsOf } from "./script_file.ts";
 
@@ -81,7 +81,7 @@ Deno.test("localeCompare orders strings as Intl.Collator does", async () => {
     );
   check(characters);
   const word = fc.string({ unit: fc.constantFrom(..."aAbB1 -_äÄ\u0308\u200dß"), maxLength: 4 });
-  fc.assert(fc.property(fc.array(word, { minLength: 10 }), check), { seed: 1, numRuns: 300 });
+  await fc.assert(fc.property(fc.array(word, { minLength: 10 }), check), { seed: 1, numRuns: 300 });
   check(Array.from({ length: 0x700 }, (_, code) => `${String.fromCharCode(code)}${"az"[code % 2]}`));
   for (
     const alphabet of [
@@ -92,7 +92,7 @@ Deno.test("localeCompare orders strings as Intl.Collator does", async () => {
     ]
   ) {
     const word = fc.string({ unit: fc.constantFrom(...alphabet), maxLength: 4 });
-    fc.assert(fc.property(fc.array(word, { minLength: 20 }), check), { seed: 1, numRuns: 50 });
+    await fc.assert(fc.property(fc.array(word, { minLength: 20 }), check), { seed: 1, numRuns: 50 });
   }
 });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bundleModule } from "../../../net/cli/procedures/bundle_module.ts";
 import { unpack } from "../../../net/common/packed_json.ts";
 import { readStoredJson } from "../../base/json/call_json.ts";
@@ -60,7 +60,7 @@ for (const origin of ["contract_1.txt", "everything.ts"]) {
       const taken = call("jobs.take", '{"names":"a"}');
       assert.equal(/"data":([^]*),"attempt":1}\]/.exec(taken)?.[1], text);
     });
-    fc.assert(passes, { seed: 1, numRuns: 200 });
+    await fc.assert(passes, { seed: 1, numRuns: 200 });
   });
 }
 

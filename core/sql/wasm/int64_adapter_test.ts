@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compileInt64Adapter } from "./int64_adapter.ts";
 
 type Adapted = Record<string, (...values: (number | bigint)[]) => number | bigint | undefined>;
@@ -22,7 +22,7 @@ const high = (value: bigint): number => Number(value >> 32n);
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 
-Deno.test("compileInt64Adapter() joins argument halves for C and splits the result", () => {
+Deno.test("compileInt64Adapter() joins argument halves for C and splits the result", async () => {
   let seen: (number | bigint)[] = [];
   let result = 0n;
   const calls: Adapted = {
@@ -34,7 +34,7 @@ Deno.test("compileInt64Adapter() joins argument halves for C and splits the resu
     nothing: (value) => void (seen = [value!]),
   };
   const adapted = adapt({ calls, callbacks: { read: () => 0, tell: () => 0 } });
-  fc.assert(fc.property(int32, int64, int32, int64, int64, (a, b, c, d, response) => {
+  await fc.assert(fc.property(int32, int64, int32, int64, int64, (a, b, c, d, response) => {
     result = response;
     const responseLow = adapted.mixed!(a, low(b), high(b), c, low(d), high(d));
     assert.deepEqual(seen, [a, b, c, d]);
@@ -45,7 +45,7 @@ Deno.test("compileInt64Adapter() joins argument halves for C and splits the resu
   assert.equal(adapted.plain!(7, 9), -2);
 });
 
-Deno.test("compileInt64Adapter() passes 64-bit integers from C to JavaScript as halves", () => {
+Deno.test("compileInt64Adapter() passes 64-bit integers from C to JavaScript as halves", async () => {
   let seen: (number | bigint)[] = [];
   const callbacks: Adapted = {
     read: (...values) => {
@@ -55,7 +55,7 @@ Deno.test("compileInt64Adapter() passes 64-bit integers from C to JavaScript as 
     tell: (value) => value,
   };
   const adapted = adapt({ calls: { mixed: () => 0n, plain: () => 0, nothing: () => 0 }, callbacks });
-  fc.assert(fc.property(int32, int64, int32, (a, b, c) => {
+  await fc.assert(fc.property(int32, int64, int32, (a, b, c) => {
     assert.equal(adapted.read!(a, b, c), 41);
     assert.deepEqual(seen, [a, low(b), high(b), c]);
     assert.equal(adapted.tell!(a), a);

@@ -1,5 +1,5 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readResult } from "./result_chunks.ts";
 
 function* cut(text: string, size: number): Generator<Uint8Array> {
@@ -19,14 +19,14 @@ Deno.test("readResult() preserves each value's type, wherever the chunks end", (
   }
 });
 
-Deno.test("readResult() ignores JSON syntax inside names and values", () => {
+Deno.test("readResult() ignores JSON syntax inside names and values", async () => {
   const unit = fc.constantFrom('"', "\\", "[", "]", "{", "}", ",", '"rows":[', "é", "😀", "\ufeff", "\0");
   const row = fc.array(fc.string({ unit }), { minLength: 1, maxLength: 3 });
   const property = fc.property(row, fc.array(row), fc.integer({ min: 1, max: 60 }), (columns, rows, size) => {
     const result = readResult(cut(JSON.stringify({ columns, types: columns, rows, index: 1 }), size));
     deepEqual({ columns: result.columns, rows: [...result.rows].flat() }, { columns, rows });
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
 Deno.test("readResult() rejects every truncated response, and responses from other programs", () => {

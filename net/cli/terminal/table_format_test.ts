@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import stringWidth from "string-width";
 import type { SqlValue } from "../../client/mod.ts";
 import { formatRows, type ResultStyle } from "../shell/result_format.ts";
@@ -95,8 +95,8 @@ Deno.test("formatRows() in spreadsheet mode escapes text that looks like a formu
   assert.match(format("csv", {}, rows), /^=1\+1,\+1,-1$/m);
 });
 
-Deno.test("visible() replaces every control character", () => {
-  fc.assert(fc.property(fc.string({ unit: "binary", maxLength: 20 }), (text) => {
+Deno.test("visible() replaces every control character", async () => {
+  await fc.assert(fc.property(fc.string({ unit: "binary", maxLength: 20 }), (text) => {
     assert.doesNotMatch(visible(text), /\p{Cc}/u);
   }));
   assert.equal(visible("\u001b[31m"), "␛[31m");

@@ -306,7 +306,8 @@ class Adapter extends SqliteAdapter {
   }
 
   /** Without this, Kysely 0.29 runs one query at a time. */
-  get supportsMultipleConnections(): boolean {
+  // @ts-ignore: Kysely 0.28 has no such member to override.
+  override get supportsMultipleConnections(): boolean {
     return true;
   }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { CompiledQuery, type Generated, Kysely, type Migration, Migrator, sql } from "kysely";
+import { CompiledQuery, type Generated, Kysely, sql } from "kysely";
+import { type Migration, Migrator } from "kysely/migration";
 import { atFirstCommit, ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { answer, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { NEVER_ABORTED } from "../calls/signals.ts";

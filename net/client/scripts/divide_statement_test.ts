@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SqlStatement } from "../mod.ts";
 import { requestBytesOf } from "./script_statement.ts";
 import { divideStatement } from "./divide_statement.ts";
@@ -8,7 +8,7 @@ import { divideStatement } from "./divide_statement.ts";
 const run = (db: DatabaseSync, { sql, params = [] }: SqlStatement) =>
   db.prepare(sql).run(...params as SQLInputValue[]);
 
-Deno.test("divideStatement() splits an INSERT between rows without changing the result", () => {
+Deno.test("divideStatement() splits an INSERT between rows without changing the result", async () => {
   const value = fc.oneof(
     fc.constantFrom(
       "NULL",
@@ -42,7 +42,7 @@ Deno.test("divideStatement() splits an INSERT between rows without changing the 
   const db = new DatabaseSync(":memory:");
   db.exec("CREATE TABLE t(a, b); CREATE TABLE whole(a, b); CREATE TABLE c(c)");
   const all = () => db.prepare("SELECT quote(a) AS a, quote(b) AS b FROM t ORDER BY rowid").all();
-  fc.assert(
+  await fc.assert(
     fc.property(script, ({ head, rows, between, tail }) => {
       // The quoted identifier "c" is not a valid value, so replace it with a number.
       const sql = (head + rows.join(between) + tail).replaceAll('"c"', "7");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeRowArrays,
   decodeValue,
@@ -16,7 +16,7 @@ import { isWalraftError } from "../walraft_error.ts";
 const overTheWire = (value: SqlParameter): SqlValue =>
   decodeValue(JSON.parse(JSON.stringify(encodeParameter(value, "params[0]"))));
 
-Deno.test("encodeParameter() and decodeValue() round-trip every value through JSON", () => {
+Deno.test("encodeParameter() and decodeValue() round-trip every value through JSON", async () => {
   const value = fc.oneof(
     fc.constant(null),
     fc.string({ unit: "binary" }),
@@ -24,8 +24,8 @@ Deno.test("encodeParameter() and decodeValue() round-trip every value through JS
     fc.integer(),
     fc.uint8Array({ maxLength: 100 }),
   );
-  fc.assert(fc.property(value, (one) => assert.deepStrictEqual(overTheWire(one), one)));
-  fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (one) => {
+  await fc.assert(fc.property(value, (one) => assert.deepStrictEqual(overTheWire(one), one)));
+  await fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (one) => {
     const back = overTheWire(one);
     assert.equal(BigInt(back as number | bigint), one);
     assert.equal(typeof back, Number.isSafeInteger(Number(one)) ? "number" : "bigint");

@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, rejects, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { local } from "../procedures/local/local.ts";
 import { sql } from "./sql_tag.ts";
 
@@ -48,7 +48,7 @@ Deno.test("sql.search() finds rows with all words, and FTS5 accepts any text", a
   for (const [text, rows] of Object.entries(expected)) equal(await find(text), rows, text);
   deepStrictEqual([await find("red sh ", true), await find("", true)], ["1", ""]);
   const texts = fc.string({ unit: fc.constantFrom(...`"'*^:+-(){}, \0é`, "NEAR", "OR") });
-  for (const text of fc.sample(texts, { seed: 1, numRuns: 100 })) equal(await find(text, true), "");
+  for (const text of await fc.sample(texts, { seed: 1, numRuns: 100 })) equal(await find(text, true), "");
   throws(() => sql.search(null as never), /pass a string/);
   db.close();
 });

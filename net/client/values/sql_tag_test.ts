@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sql, type SqlTagValue } from "./sql_tag.ts";
 import { isWalraftError } from "../walraft_error.ts";
 
@@ -60,9 +60,9 @@ Deno.test("sql binds a forged fragment as a value", () => {
   assert.equal(sql`SELECT ${forged}`.sql, "SELECT ?");
 });
 
-Deno.test("sql.identifier() quotes any name so that native SQLite reads it back", () => {
+Deno.test("sql.identifier() quotes any name so that native SQLite reads it back", async () => {
   const db = new DatabaseSync(":memory:");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ minLength: 1, maxLength: 20, unit: "grapheme" }), (name) => {
       fc.pre(!name.includes("\0") && name.isWellFormed());
       const row = db.prepare(sql`SELECT 1 AS ${sql.identifier(name)}`.sql).get() as object;

@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
 import { FailureCode, failureOf } from "./failure_codes.ts";
@@ -37,13 +37,13 @@ function readAll(bytes: Uint8Array, chunkBytes: number, reader = new FrameReader
 
 const plain = ({ type, schema, body }: Frame) => ({ type, schema, body: body.toHex() });
 
-Deno.test("FrameReader decodes frames regardless of chunk boundaries", () => {
+Deno.test("FrameReader decodes frames regardless of chunk boundaries", async () => {
   const sample = fc.record({
     type: fc.integer({ min: 0, max: 255 }),
     schema: fc.integer({ min: 0, max: 255 }),
     words: fc.integer({ min: 1, max: 30 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(sample, { maxLength: 6 }),
       fc.integer({ min: 1, max: 50 }),

@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
@@ -76,8 +76,8 @@ const plain = (value: unknown) =>
       : each;
   });
 
-Deno.test("every request round-trips through writeRequest() and decodeRequest()", () => {
-  fc.assert(
+Deno.test("every request round-trips through writeRequest() and decodeRequest()", async () => {
+  await fc.assert(
     fc.property(fc.oneof<fc.Arbitrary<Request>[]>(...Object.values(REQUESTS)), (request) => {
       equal(plain(decodeRequest(frameOf(bytesOf(request)))), plain(request));
     }),
@@ -85,10 +85,10 @@ Deno.test("every request round-trips through writeRequest() and decodeRequest()"
   );
 });
 
-Deno.test("decodeRequest() decodes all 20 dqlite request types", () => {
+Deno.test("decodeRequest() decodes all 20 dqlite request types", async () => {
   equal(Object.keys(RequestType).length, 20);
   for (const [name, arbitrary] of Object.entries(REQUESTS)) {
-    const [request] = fc.sample(arbitrary as fc.Arbitrary<Request>, { numRuns: 1, seed: 5 });
+    const [request] = await fc.sample(arbitrary as fc.Arbitrary<Request>, { numRuns: 1, seed: 5 });
     ok(request !== undefined);
     equal(frameOf(bytesOf(request)).type, RequestType[name as RequestKind]);
     equal(decodeRequest(frameOf(bytesOf(request))).kind, name);
@@ -148,11 +148,12 @@ Deno.test("writeRequest() leaves the writer unchanged on failure", () => {
   equal(writer.take().toHex(), before);
 });
 
-Deno.test("decodeRequest() turns any frame into a request, a TupleError or a FailureError", () => {
+Deno.test("decodeRequest() turns any frame into a request, a TupleError or a FailureError", async () => {
   const random = new SeededRandom(0xd91e);
-  const good = Object.values(REQUESTS).flatMap((each) =>
-    fc.sample(each as fc.Arbitrary<Request>, { numRuns: 5, seed: 11 }).map(bytesOf)
+  const samples = Object.values(REQUESTS).map((each) =>
+    fc.sample(each as fc.Arbitrary<Request>, { numRuns: 5, seed: 11 })
   );
+  const good = (await Promise.all(samples)).flat().map(bytesOf);
   const outcomes = new Map<string, number>();
   for (let round = 0; round < 20_000; round++) {
     const template = frameOf(good[round % good.length] ?? new Uint8Array(0));

@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { TupleError } from "./tuple/tuple_error.ts";
 import { TupleWriter } from "./tuple/tuple_writer.ts";
@@ -131,8 +131,8 @@ Deno.test("decodeResponse() returns a response or throws TupleError for any corr
   ok(rejected > 1_000 && rejected < 19_000, `${rejected} were rejected`);
 });
 
-Deno.test("decodeResponse() throws only TupleError for random bodies", () => {
-  fc.assert(
+Deno.test("decodeResponse() throws only TupleError for random bodies", async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(fc.integer({ min: 0, max: 12 }), fc.integer({ min: 238, max: 245 })),
       fc.uint8Array({ minLength: 8, maxLength: 200 }),

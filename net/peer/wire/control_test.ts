@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { Encoder } from "@msgpack/msgpack";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ControlReader, type ControlValue, encodeControl } from "./control.ts";
 import { WireError } from "./wire_error.ts";
 
@@ -58,12 +58,12 @@ Deno.test("ControlReader does not allocate for declared lengths that exceed the 
   }
 });
 
-Deno.test("ControlReader turns any bytes into fields or a WireError", () => {
+Deno.test("ControlReader turns any bytes into fields or a WireError", async () => {
   const anyBytes = fc.oneof(
     fc.uint8Array({ maxLength: 60 }),
     fc.uint8Array({ maxLength: 60 }).map((bytes) => new Uint8Array([0x90 + (bytes.length & 15), ...bytes])),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyBytes, (bytes) => {
       try {
         new ControlReader(bytes, "sample");
@@ -75,7 +75,7 @@ Deno.test("ControlReader turns any bytes into fields or a WireError", () => {
   );
 });
 
-Deno.test("encodeControl() and ControlReader agree on any scalars", () => {
+Deno.test("encodeControl() and ControlReader agree on any scalars", async () => {
   const value: fc.Arbitrary<ControlValue> = fc.oneof(
     fc.maxSafeNat(),
     fc.boolean(),
@@ -83,7 +83,7 @@ Deno.test("encodeControl() and ControlReader agree on any scalars", () => {
     fc.uint8Array({ maxLength: 300 }),
     fc.constant(null),
   );
-  fc.assert(fc.property(fc.array(value, { maxLength: 70 }), (fields) => {
+  await fc.assert(fc.property(fc.array(value, { maxLength: 70 }), (fields) => {
     const reader = new ControlReader(encodeControl(fields), "sample");
     const found = fields.map((field) => {
       if (field === null) return reader.optional(() => 1) ?? null;

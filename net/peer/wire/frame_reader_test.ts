@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { crc32 } from "../../../core/codec/crc32.ts";
 import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
@@ -95,8 +95,8 @@ Deno.test("FrameReader detects any single bit flip", () => {
   }
 });
 
-Deno.test("FrameReader turns any bytes into frames or a WireError, holding no more than its limit", () => {
-  fc.assert(
+Deno.test("FrameReader turns any bytes into frames or a WireError, holding no more than its limit", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 500 }), fc.integer({ min: 1, max: 100 }), (bytes, size) => {
       try {
         for (const frame of readFrames(bytes, 4_096, size)) ok(frame.body.byteLength <= 4_096);
@@ -107,13 +107,13 @@ Deno.test("FrameReader turns any bytes into frames or a WireError, holding no mo
   );
 });
 
-Deno.test("FrameReader round-trips any frames with any chunking", () => {
+Deno.test("FrameReader round-trips any frames with any chunking", async () => {
   const frame = fc.record({
     kind: fc.constantFrom(...Object.values(FrameKind)),
     control: fc.uint8Array({ maxLength: 40 }),
     body: fc.uint8Array({ maxLength: 200 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 6 }), fc.integer({ min: 1, max: 64 }), (frames, size) => {
       const bytes = join(frames.map(({ kind, control, body }) => encodeFrame(kind, control, [body])));
       const expected = frames.map(({ kind, control, body }) => ({

@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PEER_VERSIONS } from "../../../core/base/versions.ts";
 import { type EncodedFrame, encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { readFrames } from "./frame_reader.ts";
@@ -287,13 +287,13 @@ Deno.test("Handshake reveals no IDs to an unauthenticated peer", () => {
   }
 });
 
-Deno.test("Handshake responds to any frame with a step or a rejection", () => {
+Deno.test("Handshake responds to any frame with a step or a rejection", async () => {
   const frame = fc.record({
     kind: fc.integer({ min: 0, max: 8 }),
     control: fc.uint8Array({ maxLength: 60 }),
     body: fc.uint8Array({ maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(frame, { minLength: 1, maxLength: 3 }), (isDialler, frames) => {
       const side = isDialler ? new DiallerHandshake(dialler) : new ListenerHandshake(listener);
       side.start();

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { createCipheriv } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { encodeFrame, type Frame, frameBytes, FrameKind } from "./frame.ts";
 import { feed, readFrames } from "./frame_reader.ts";
@@ -55,10 +55,10 @@ const HARMS: Readonly<Record<string, (chunks: Uint8Array[], at: number, offset: 
   },
 };
 
-Deno.test("SealedReader accepts nothing at or after a tampered chunk", () => {
+Deno.test("SealedReader accepts nothing at or after a tampered chunk", async () => {
   const sizes = fc.array(fc.nat({ max: 300 }), { minLength: 2, maxLength: 6 });
   const harms = fc.constantFrom(...Object.keys(HARMS));
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, harms, fc.nat(), fc.nat({ max: 30 }), (bodyBytes, harm, place, offset) => {
       const frames = bodyBytes.map(frameOf);
       const sealer = new Sealer(key);
@@ -82,8 +82,8 @@ Deno.test("SealedReader accepts nothing at or after a tampered chunk", () => {
   );
 });
 
-Deno.test("SealedReader rejects bytes that were not sealed", () => {
-  fc.assert(
+Deno.test("SealedReader rejects bytes that were not sealed", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       throws(() => open(sealedFrame(bytes)), WireError);
     }),

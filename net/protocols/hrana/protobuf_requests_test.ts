@@ -1,6 +1,6 @@
 import { deepStrictEqual, throws } from "node:assert/strict";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { readCursor, readPipeline, readSocketMessage } from "./protobuf_requests.ts";
@@ -25,12 +25,12 @@ Deno.test("omitted fields default to 0 or empty, and unknown fields are skipped"
   });
 });
 
-Deno.test("malformed input always fails with bad_request", () => {
+Deno.test("malformed input always fails with bad_request", async () => {
   // One string overruns the body, and the other overruns its enclosing message.
   for (const bytes of [[10, 200, 1, 65], [18, 2, 18, 9, 1, 1, 1]]) {
     throws(() => readPipeline(Uint8Array.from(bytes)), isBadRequest);
   }
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
     for (const read of [readPipeline, readCursor, readSocketMessage]) {
       try {
         read(bytes);

@@ -1,6 +1,6 @@
 import { deepStrictEqual, equal, ok } from "node:assert/strict";
 import { setImmediate } from "node:timers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { withoutPadding } from "./unpadded_blobs.ts";
 
 const FRAGMENTS = ["=", "==", '"', "}", '"base64":"', '{"type":"blob","base64":"AA=="}', "\\", "é", "A"];
@@ -16,7 +16,7 @@ Deno.test("withoutPadding() changes every blob, and no text that resembles one",
       )),
     );
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.oneof(text, fc.uint8Array())), async (values) => {
+    fc.property(fc.array(fc.oneof(text, fc.uint8Array())), async (values) => {
       deepStrictEqual(await withoutPadding(encode(values, false)), encode(values, true));
     }),
     { seed: 1, numRuns: 500 },

@@ -1,5 +1,5 @@
 import { deepStrictEqual, equal, match, ok } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RequestReader, RequestRejected, type RequestText } from "./request_reader.ts";
 import { sized } from "../../../tests/support/rotation.ts";
 
@@ -58,8 +58,8 @@ const request = fc.record({
 });
 const chunks = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 8 });
 
-Deno.test("RequestReader decodes valid requests regardless of chunk boundaries", () => {
-  fc.assert(fc.property(fc.array(request, { maxLength: 5 }), chunks, (all, sizes) => {
+Deno.test("RequestReader decodes valid requests regardless of chunk boundaries", async () => {
+  await fc.assert(fc.property(fc.array(request, { maxLength: 5 }), chunks, (all, sizes) => {
     const bytes: number[] = [];
     const expected = all.map(({ sql, headers, body, lineEnd, emptyLines }) => {
       const others = headers.filter(([name]) => name !== "query");
@@ -83,7 +83,7 @@ Deno.test("RequestReader decodes valid requests regardless of chunk boundaries",
   }));
 });
 
-Deno.test("RequestReader gives the same result for arbitrary bytes regardless of chunk boundaries", () => {
+Deno.test("RequestReader gives the same result for arbitrary bytes regardless of chunk boundaries", async () => {
   const chunk = fc.oneof(
     fc.constantFrom(
       "Query",
@@ -100,7 +100,7 @@ Deno.test("RequestReader gives the same result for arbitrary bytes regardless of
     fc.string({ unit: "binary", maxLength: 5 }),
     fc.constant("long ".repeat(150)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(chunk, { maxLength: 20 }), fc.boolean(), chunks, (parts, isOurs, sizes) => {
       const stream = (isOurs ? "Query: " : "") + parts.join("");
       deepStrictEqual(read(stream, sizes), read(stream));

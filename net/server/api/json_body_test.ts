@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { decodeJsonBody, RealLiteral } from "./json_body.ts";
@@ -17,8 +17,8 @@ function rejection(bytes: Uint8Array): NodeError {
   throw new Error("Accepted");
 }
 
-Deno.test("plain JSON decodes to the same value as with JSON.parse", () => {
-  fc.assert(fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
+Deno.test("plain JSON decodes to the same value as with JSON.parse", async () => {
+  await fc.assert(fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
     const text = JSON.stringify(value);
     const decoded = JSON.stringify(
       decode(text),
@@ -29,7 +29,7 @@ Deno.test("plain JSON decodes to the same value as with JSON.parse", () => {
   }));
 });
 
-Deno.test("input is rejected exactly when JSON.parse rejects it", () => {
+Deno.test("input is rejected exactly when JSON.parse rejects it", async () => {
   const chunks = [
     ...'[]{}",:-+.eE0190\\u /\n\t\x07é\ufeff',
     ...["null", "true", "false", '"a"', '"abcdefghijklmnop"', "\\ud800", "1.5", "-0", '{"a":', "\u00a0"],
@@ -50,7 +50,7 @@ Deno.test("input is rejected exactly when JSON.parse rejects it", () => {
       return false;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(corrupt, fc.array(chunk, { maxLength: 6 }).map((each) => each.join(""))), (text) => {
       // Encode and decode the text first, because UTF-8 encoding replaces lone surrogates.
       const sent = new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8.encode(text));

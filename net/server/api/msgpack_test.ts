@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { decode, encode } from "@msgpack/msgpack";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { RealLiteral } from "./json_body.ts";
@@ -49,17 +49,17 @@ const { tree } = fc.letrec((tie) => ({
   ),
 }));
 
-Deno.test("encoding and decoding interoperate with the reference implementation", () => {
-  fc.assert(fc.property(tree, (value) => {
+Deno.test("encoding and decoding interoperate with the reference implementation", async () => {
+  await fc.assert(fc.property(tree, (value) => {
     assert.deepEqual(plain(read(encode(value, { useBigInt64: false }))), value);
     assert.deepEqual(plain(read(encodeMsgpack(value))), value);
     assert.deepEqual(decode(encodeMsgpack(value)), value);
   }));
 });
 
-Deno.test("64-bit integers are exact", () => {
+Deno.test("64-bit integers are exact", async () => {
   const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
-  fc.assert(fc.property(int64, (value) => {
+  await fc.assert(fc.property(int64, (value) => {
     const expected = Number.isSafeInteger(Number(value)) ? Number(value) : value;
     assert.equal(read(encode(value, { useBigInt64: true })), expected);
     assert.equal(read(encodeMsgpack(value)), expected);
@@ -128,8 +128,8 @@ Deno.test("nesting beyond the limit is rejected regardless of what follows", () 
   assert.equal(rejection(new Uint8Array(1_000_000).fill(0x81)).code, "bad_request");
 });
 
-Deno.test("random bytes either decode or cause a NodeError", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
+Deno.test("random bytes either decode or cause a NodeError", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
     try {
       read(bytes);
     } catch (error) {

@@ -2,7 +2,7 @@
 import { sharedDirectory } from "../../support/shared_directory.ts";
 import { run } from "../foreign_programs.ts";
 
-const PACKAGES = ["drizzle-kit@0.31.11", "drizzle-orm@0.45.4", "@libsql/client@0.17.4"];
+const PACKAGES = ["drizzle-kit@0.31.11", "drizzle-orm@0.45.4", "@libsql/client@0.18.0"];
 
 function schemaOf(hasChecks: boolean): string {
   const table = (name: string): string =>

@@ -133,7 +133,7 @@ export async function installDrivers(): Promise<Driver[]> {
         directory,
         "--omit=optional",
         "--no-audit",
-        "@libsql/client@0.17.4",
+        "@libsql/client@0.18.0",
       );
       await Deno.copyFile(`${here}/worker.mjs`, `${directory}/worker.mjs`);
     }),

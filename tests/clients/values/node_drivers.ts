@@ -45,7 +45,14 @@ export function libsqlClient(url: string, syncUrl?: string): Connection {
       if (action !== "commit" && action !== "rollback") {
         return first((await (open ?? client).execute({ sql, args })).rows);
       }
-      await open![action]().finally(() => open = undefined);
+      const transaction = open!;
+      open = undefined;
+      // A replica reuses its connection, and its `rollback()` sends nothing after the server's rollback.
+      if (action === "rollback" && syncUrl !== undefined && transaction.closed) {
+        transaction.close();
+        return void await client.execute("ROLLBACK");
+      }
+      await transaction[action]();
     },
     close: () => client.close(),
   };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as own from "./all.ts";
 import { sized } from "../../../../tests/support/rotation.ts";
 
@@ -58,7 +58,7 @@ Deno.test("URL parses addresses as browsers do", () => {
   }
 });
 
-Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", () => {
+Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", async () => {
   const joined = (parts: readonly string[], separator: string, maxLength: number) =>
     fc.array(fc.constantFrom(...parts), { minLength: 1, maxLength, size: "max" }).map((list) =>
       list.join(separator)
@@ -91,7 +91,7 @@ Deno.test("URL parses IPv4, IPv6 and ASCII hosts as Deno does", () => {
     if (expected !== undefined) valid++;
     assert.equal(own.URL.parse(text)?.href, expected);
   });
-  fc.assert(property, { seed: 1, numRuns: sized(2_500, 10_000) });
+  await fc.assert(property, { seed: 1, numRuns: sized(2_500, 10_000) });
   assert.ok(valid > sized(400, 2_000));
 });
 

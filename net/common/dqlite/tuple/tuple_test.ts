@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import {
   EndMarker,
@@ -68,8 +68,8 @@ function readRows(bytes: Uint8Array, columnCount: number): Tuple[] {
   }
 }
 
-Deno.test("rows with varying types round-trip through writeRow() and readRow()", () => {
-  fc.assert(
+Deno.test("rows with varying types round-trip through writeRow() and readRow()", async () => {
+  await fc.assert(
     fc.property(fc.array(row, { minLength: 1, maxLength: 5 }), (rows) => {
       const columnCount = rows[0]?.values.length ?? 0;
       const same = rows.filter(({ values }) => values.length === columnCount);
@@ -84,8 +84,8 @@ Deno.test("rows with varying types round-trip through writeRow() and readRow()",
   );
 });
 
-Deno.test("parameters round-trip through writeParameters() and readParameters() in both forms", () => {
-  fc.assert(
+Deno.test("parameters round-trip through writeParameters() and readParameters() in both forms", async () => {
+  await fc.assert(
     fc.property(parameters, fc.constantFrom<ParameterForm>(0, 1), (tuple, form) => {
       const writer = new TupleWriter();
       writeParameters(writer, form, tuple);

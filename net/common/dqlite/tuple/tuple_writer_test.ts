@@ -1,5 +1,5 @@
 import { equal, ok, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TupleReader } from "./tuple_reader.ts";
 import { TupleWriter } from "./tuple_writer.ts";
 
@@ -58,8 +58,8 @@ Deno.test("TupleWriter terminates a string with NUL and pads it to a whole word"
   }
 });
 
-Deno.test("TupleWriter encodes a string correctly wherever the buffer fills up", () => {
-  fc.assert(
+Deno.test("TupleWriter encodes a string correctly wherever the buffer fills up", async () => {
+  await fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom("a", "é", "語", "😀"), maxLength: 300 }),
       fc.integer({ min: 0, max: 40 }),

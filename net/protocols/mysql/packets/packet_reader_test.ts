@@ -1,5 +1,5 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PacketReader } from "./packet_reader.ts";
 import { PACKET_BYTES_MAX, PacketWriter } from "./packet_writer.ts";
 
@@ -25,8 +25,8 @@ function readAll(bytes: Uint8Array, chunkBytes: number, reader: PacketReader): U
   return payloads;
 }
 
-Deno.test("PacketReader returns the same payloads for any chunking", () => {
-  fc.assert(
+Deno.test("PacketReader returns the same payloads for any chunking", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 6 }),
       fc.integer({ min: 1, max: 50 }),

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_FACTS } from "../../../../tests/support/mysql_facts.ts";
 import { MysqlFailure } from "../failure.ts";
 import { Script } from "./script.ts";
@@ -98,7 +98,7 @@ const statement = fc.tuple(
     "REPLACE INTO t (id, b) SELECT id, E FROM t RETURNING *",
     "DELETE FROM t WHERE E RETURNING id",
   ),
-  fc.infiniteStream(expression),
+  fc.iterator(expression, { minLength: Infinity }),
 ).map(([form, expressions]) => form.replace(/\bE\b/g, () => expressions.next().value!));
 
 /** Runs a statement in SQLite, returns its rows or whether it failed, and rolls it back. */
@@ -129,13 +129,13 @@ function translated(sql: string): string | undefined {
   }
 }
 
-Deno.test("SQL that means the same in MySQL and SQLite returns SQLite's result", () => {
+Deno.test("SQL that means the same in MySQL and SQLite returns SQLite's result", async () => {
   using database = new DatabaseSync(":memory:");
   database.exec(SCHEMA);
   // This function only rejects an overflow.
   database.function("walraft_mysql_integer", { useBigIntArguments: true }, (value, _isUnsigned) => value);
   let responded = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(statement, (sql) => {
       const expected = respond(database, sql);
       const sent = translated(sql);

@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_FACTS } from "../../../../tests/support/mysql_facts.ts";
 import { Script } from "./script.ts";
 import { withValues } from "./parameter_sources.ts";
@@ -56,7 +56,7 @@ Deno.test("an escaped value cannot terminate its string literal", () => {
   }
 });
 
-Deno.test("any string survives every escaping style and statement rewrite", () => {
+Deno.test("any string survives every escaping style and statement rewrite", async () => {
   const special: Record<string, string> = { "\0": "\\0", "\n": "\\n", "\r": "\\r", "\x1a": "\\Z" };
   const escapes = [
     (text: string) =>
@@ -96,7 +96,7 @@ Deno.test("any string survives every escaping style and statement rewrite", () =
   using database = new DatabaseSync(":memory:");
   database.function("walraft_mysql_fold_case", (text) => String(text).toLowerCase());
   database.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, `it's`)");
-  fc.assert(fc.property(fc.array(chunk), (chunks) => {
+  await fc.assert(fc.property(fc.array(chunk), (chunks) => {
     const text = chunks.join("");
     for (const escape of escapes) {
       for (const statement of statements) {

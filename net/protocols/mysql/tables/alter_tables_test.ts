@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NO_TABLE } from "../sql/table_facts.ts";
 import { Buffer } from "node:buffer";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SessionLimits } from "../../../../core/sql/session_limits.ts";
 import type { SqlParameters } from "../../../../core/sql/values.ts";
 import { SqlDatabase } from "../../../../tests/support/sql_database.ts";
@@ -143,7 +143,7 @@ async function rowsOf({ database }: Shop): Promise<Record<string, unknown>[]> {
 
 Deno.test("any ALTER TABLE preserves row values and dependent objects", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.array(change, { minLength: 1, maxLength: 2 }), { minLength: 4, maxLength: 8 }),
       async (all) => {
         const shop = await Shop.open();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { ChunkedDecoder } from "./chunked_decoder.ts";
 
@@ -29,10 +29,10 @@ Deno.test("decodes chunks and stops after the last one", () => {
   assert.deepEqual(result, { data: "hello, world!!!", consumed: 30, isDone: true });
 });
 
-Deno.test("any split of the bytes gives the same data", () => {
+Deno.test("any split of the bytes gives the same data", async () => {
   const chunks = fc.array(fc.string({ minLength: 1, maxLength: 40, unit: "binary-ascii" }), { maxLength: 6 });
   const sizes = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 20 });
-  fc.assert(fc.property(chunks, sizes, (parts, pieces) => {
+  await fc.assert(fc.property(chunks, sizes, (parts, pieces) => {
     const text = parts.map((part) => `${part.length.toString(16)}\r\n${part}\r\n`).join("") + "0\r\n\r\n";
     assert.deepEqual(decode(text, pieces), { data: parts.join(""), consumed: text.length, isDone: true });
   }));

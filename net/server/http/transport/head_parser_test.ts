@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findHeadEnd, HEADER_COUNT_MAX, HeadRejected, parseHead } from "./head_parser.ts";
 
 const bytesOf = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));
@@ -157,9 +157,9 @@ Deno.test("finds the end of a head however it is split, scanning each line once"
   }
 });
 
-Deno.test("random bytes either parse or cause HeadRejected", () => {
+Deno.test("random bytes either parse or cause HeadRejected", async () => {
   const alphabet = fc.constantFrom(..."GET / HTTP/1.1\r\n: \t,hostcontent-length0123x\0\xff");
-  fc.assert(fc.property(fc.string({ unit: alphabet, maxLength: 80 }), (noise) => {
+  await fc.assert(fc.property(fc.string({ unit: alphabet, maxLength: 80 }), (noise) => {
     const bytes = bytesOf(`GET / HTTP/1.1\r\nhost: h\r\n${noise}\r\n\r\n`);
     try {
       const { end } = findHeadEnd(bytes, 0, bytes.length);

@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MysqlTokens } from "../mysql_tokens.ts";
 import { NO_FACTS } from "../../../../../tests/support/mysql_facts.ts";
 import { Script } from "../script.ts";
@@ -190,23 +190,27 @@ const shell = fc.constantFrom(
 
 const CONCATENATING = { ...NO_FACTS, variable: () => "PIPES_AS_CONCAT" };
 
-Deno.test("translation neither drops nor duplicates any part of an expression", () => {
-  const property = fc.property(shell, fc.infiniteStream(expression), (form, expressions) => {
-    let count = 0;
-    const sql = form.replace(/\bE\b/g, () => expressions.next().value!).replace(/#/g, () => `n${count++}n`);
-    if (form.startsWith("CREATE") && /[?@]/.test(sql)) return;
-    const script = new Script(Buffer.from(sql).toString("latin1"), CONCATENATING, []);
-    const { text, sources, more, parameterCount } = script.next()!;
-    strictEqual(script.hasNext, false);
-    const all = [{ text, sources }, ...more];
-    const values = all.flatMap(({ sources }) => sources.map((source) => JSON.stringify(source))).join();
-    // Remove result column aliases, which repeat what the client wrote.
-    const written = all.map(({ text }) => text.replace(/ AS `(?:[^`]|``)*`/g, "")).join(";") + values;
-    for (let name = 0; name < count; name += 1) {
-      strictEqual(written.split(`n${name}n`).length, 2, `n${name}n in\n${sql}\n${written}`);
-    }
-    strictEqual(values.split('"value"').length - 1, parameterCount);
-    strictEqual(written.split("(").length, written.split(")").length, written);
-  });
-  fc.assert(property, { numRuns: sized(250, 1_000), seed: 1 });
+Deno.test("translation neither drops nor duplicates any part of an expression", async () => {
+  const property = fc.property(
+    shell,
+    fc.iterator(expression, { minLength: Infinity }),
+    (form, expressions) => {
+      let count = 0;
+      const sql = form.replace(/\bE\b/g, () => expressions.next().value!).replace(/#/g, () => `n${count++}n`);
+      if (form.startsWith("CREATE") && /[?@]/.test(sql)) return;
+      const script = new Script(Buffer.from(sql).toString("latin1"), CONCATENATING, []);
+      const { text, sources, more, parameterCount } = script.next()!;
+      strictEqual(script.hasNext, false);
+      const all = [{ text, sources }, ...more];
+      const values = all.flatMap(({ sources }) => sources.map((source) => JSON.stringify(source))).join();
+      // Remove result column aliases, which repeat what the client wrote.
+      const written = all.map(({ text }) => text.replace(/ AS `(?:[^`]|``)*`/g, "")).join(";") + values;
+      for (let name = 0; name < count; name += 1) {
+        strictEqual(written.split(`n${name}n`).length, 2, `n${name}n in\n${sql}\n${written}`);
+      }
+      strictEqual(values.split('"value"').length - 1, parameterCount);
+      strictEqual(written.split("(").length, written.split(")").length, written);
+    },
+  );
+  await fc.assert(property, { numRuns: sized(250, 1_000), seed: 1 });
 });

@@ -2,7 +2,7 @@
 import { ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
-import { installJdbc, JDBC_DRIVERS } from "./jdbc.ts";
+import { installJdbc, JDBC_DRIVERS, withoutTls } from "./jdbc.ts";
 
 async function useHostList(cluster: ProcessCluster, scheme: string, classPath: string): Promise<void> {
   const page = await Deno.readTextFile(new URL("../../docs/failover.md", import.meta.url));
@@ -14,7 +14,7 @@ async function useHostList(cluster: ProcessCluster, scheme: string, classPath: s
   ).replace("/shop", `/${scheme}_hosts`);
   await connect(cluster.nodes[0]!.url).createDatabase(`${scheme}_hosts`);
   const program = new Deno.Command("java", {
-    args: ["-cp", classPath, "MysqlFailover", url],
+    args: ["-cp", classPath, "MysqlFailover", withoutTls(url)],
     stdin: "piped",
     stdout: "piped",
     stderr: "inherit",

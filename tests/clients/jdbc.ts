@@ -8,6 +8,12 @@ export const JDBC_DRIVERS = [
   { name: "mysql-connector-j", group: "com.mysql", version: "26.10.0", scheme: "mysql" },
   { name: "mariadb-java-client", group: "org.mariadb.jdbc", version: "4.0.0", scheme: "mariadb" },
 ] as const;
+
+/** Turns off TLS for MariaDB's driver, which requires it by default. The test clusters have no certificates. */
+export function withoutTls(url: string): string {
+  return url.startsWith("jdbc:mariadb:") ? `${url}${url.includes("?") ? "&" : "?"}sslMode=disable` : url;
+}
+
 const PROGRAMS = ["MysqlCall", "MysqlClient", "MysqlFailover", "MysqlValues"];
 
 /** The downloads run one at a time, because Maven does not lock its local repository. */

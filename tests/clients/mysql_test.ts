@@ -7,7 +7,7 @@ import type { Connection, ResultSetHeader } from "mysql2/promise";
 import { type NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
 import { connectMysql } from "./connect_mysql.ts";
-import { installJdbc, JDBC_DRIVERS } from "./jdbc.ts";
+import { installJdbc, JDBC_DRIVERS, withoutTls } from "./jdbc.ts";
 import { administer } from "./mysql_admin.ts";
 import { callProcedures } from "./procedure_calls.ts";
 
@@ -180,7 +180,7 @@ Deno.test("MySQL's clients with three nodes", async (test) => {
           await connection.query(`CREATE DATABASE ${database}`);
           await connection.end();
           const url = `jdbc:${scheme}://${follower.protocolAddress}/${database}${options}`;
-          await run("java", "-cp", classPath!, "MysqlClient", url);
+          await run("java", "-cp", classPath!, "MysqlClient", withoutTls(url));
         }
       },
     });

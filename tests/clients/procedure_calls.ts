@@ -6,7 +6,7 @@ import type { NodeProcess, ProcessCluster } from "../cluster/process_cluster.ts"
 import { deployment } from "../support/module_text.ts";
 import { hasProgram, run } from "./foreign_programs.ts";
 import { connectMysql } from "./connect_mysql.ts";
-import { JDBC_DRIVERS } from "./jdbc.ts";
+import { JDBC_DRIVERS, withoutTls } from "./jdbc.ts";
 
 const ORDERS = `
   buy: ({ item }) => {
@@ -89,7 +89,7 @@ export async function callProcedures(
             "-cp",
             classPath!,
             "MysqlCall",
-            `jdbc:${scheme}://${address}`,
+            withoutTls(`jdbc:${scheme}://${address}`),
             INPUT,
           );
           strictEqual(shown, `{"left":${--stock}}\n{"left":${--stock}}\n`);

@@ -1,6 +1,6 @@
 /** Sends one table of values through every driver that the manual names. See `values/script.ts`. */
-import { GUIDE_PACKAGES, hasProgram, installPython, run } from "./foreign_programs.ts";
-import { installJdbc, JDBC_DRIVERS } from "./jdbc.ts";
+import { GUIDE_PACKAGES, hasProgram, installPython, installWith, run } from "./foreign_programs.ts";
+import { installJdbc, JDBC_DRIVERS, withoutTls } from "./jdbc.ts";
 import * as node from "./values/node_drivers.ts";
 import { buildGo, checkDrivers, type Drivers, type Place } from "./values/programs.ts";
 import type { Driver, Value } from "./values/script.ts";
@@ -103,6 +103,8 @@ function inPython(
 async function pythonDrivers(): Promise<Drivers> {
   const guide = await installPython(...GUIDE_PACKAGES);
   const other = await installPython("libsql-client==0.3.1", "libsql==0.1.11");
+  // This package's DB-API module imports `sqlite3.version`, which Python 3.14 removed.
+  const older = await installWith("python3.13", "libsql-client==0.3.1");
   return {
     ...guide && {
       "turso-serverless": inPython(guide, "turso_serverless", ({ url }) => url),
@@ -121,7 +123,9 @@ async function pythonDrivers(): Promise<Drivers> {
     },
     ...other && {
       "libsql for Python": inPython(other, "libsql", ({ url }) => url, LARGE_AS_FLOATS),
-      "libsql-client for Python": inPython(other, "libsql_client.dbapi2", ({ url }) => ws(url)),
+    },
+    ...older && {
+      "libsql-client for Python": inPython(older, "libsql_client.dbapi2", ({ url }) => ws(url)),
     },
   };
 }
@@ -134,7 +138,10 @@ async function javaDrivers(): Promise<Drivers> {
       `${name} with ${isPrepared ? "prepared statements" : "text"}`,
       ({ mysqlPort, database }: Place): Driver => {
         const url = `jdbc:${scheme}://127.0.0.1:${mysqlPort}/${database}?useServerPrepStmts=${isPrepared}`;
-        return { dialect: "mysql", run: (path) => run("java", "-cp", classPath, "MysqlValues", path, url) };
+        return {
+          dialect: "mysql",
+          run: (path) => run("java", "-cp", classPath, "MysqlValues", path, withoutTls(url)),
+        };
       },
     ])
   ));

@@ -10,6 +10,9 @@ const RUNS = [
   ["stored_values.sql", "sqlite-wasm", 0],
   ["half_emulations.sql", "sqlite-wasm", 0],
   ["schema_expressions.sql", "sqlite-wasm", 0],
+  ["letter_case.sql", "sqlite-wasm", 0],
+  ["letter_case.sql", "wa-sqlite", 0],
+  ["conversions.sql", "sqlite-wasm", 0],
   ["accents.sql", "sqlite-wasm", 0],
 ] as const;
 

@@ -35,6 +35,21 @@ export function nullRejected(column: string): MysqlFailure {
   return new MysqlFailure(1048, "23000", `Column '${column}' cannot be null`);
 }
 
+/**
+ * Returns the error for a key that differs from a stored one only in the case of non-ASCII letters.
+ * @param isError whether MySQL also fails, instead of skipping, updating or replacing a row
+ */
+export function otherSpelling(entry: string, key: string, isError: boolean): MysqlFailure {
+  const message = `Duplicate entry '${entry}' for key '${key}'`;
+  if (isError) return new MysqlFailure(1062, "23000", message);
+  return new MysqlFailure(
+    1235,
+    "42000",
+    `${message} differs from another entry only in the case of non-ASCII letters, ` +
+      "which this statement cannot resolve; use the same spelling",
+  );
+}
+
 /** Returns the error for a MySQL feature that this server lacks. */
 export function unsupported(what: string): MysqlFailure {
   return new MysqlFailure(1235, "42000", `${what} is not supported: this server runs SQL on SQLite`);

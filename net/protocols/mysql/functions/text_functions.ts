@@ -5,7 +5,7 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { AddedFunction } from "../../../../core/sql/engine.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
-import { foldCase } from "../values/collation.ts";
+import { foldCase, latin1Bytes } from "../values/collation.ts";
 import {
   bitsOf,
   bytesOf,
@@ -193,6 +193,7 @@ export const TEXT_FUNCTIONS: Functions = {
     3,
     ([text, between, count]) => delimited(textOf(text), textOf(between), wholeOf(count)),
   ),
+  latin1_bytes: strict(1, "executor", ([text]) => isBlob(text!) ? text : latin1Bytes(textOf(text))),
   to_base64: strict(
     1,
     "executor",

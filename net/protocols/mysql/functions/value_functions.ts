@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { MysqlFailure, nullRejected, unsupported } from "../failure.ts";
+import { MysqlFailure, nullRejected, otherSpelling, unsupported } from "../failure.ts";
 import { type Assign, assignerOf, type Destination, validPrefix } from "../values/assignment.ts";
 import { convertValue, unsignedValue } from "../values/convert.ts";
 import {
@@ -207,14 +207,7 @@ export const VALUE_FUNCTIONS: Functions = {
     return value instanceof Uint8Array ? prefix : new TextDecoder().decode(prefix, { stream: true });
   }),
   reject_duplicate: strict(3, "inline", ([value, key, isError]) => {
-    const message = `Duplicate entry '${textOf(value).slice(0, 64)}' for key '${textOf(key)}'`;
-    if (isError === 1) throw new MysqlFailure(1062, "23000", message);
-    throw new MysqlFailure(
-      1235,
-      "42000",
-      `${message} differs from another entry only in the case of non-ASCII letters, ` +
-        "which this statement cannot resolve; use the same spelling",
-    );
+    throw otherSpelling(textOf(value).slice(0, 64), textOf(key), isError === 1);
   }),
   next_spellings: strict(
     2,

@@ -198,10 +198,14 @@ async function keysOf(
     const parts = (JSON.parse(String(names)) as (string | null)[]).map((name, at) => {
       const [, prefixed = "", length] = name === null ? PREFIX_PART.exec(texts[at]?.text ?? "") ?? [] : [];
       const column = columns.find((each) => each.name === (name ?? plainName(prefixed)));
-      if (column !== undefined) return { column, length: length === undefined ? undefined : Number(length) };
-      const type = JSON.parse(String(collations))[at] === "NOCASE"
-        ? typeOfDeclared("text", "insensitive")
-        : UNKNOWN;
+      const isFolded = JSON.parse(String(collations))[at] === "NOCASE";
+      // SQLite reports `name COLLATE NOCASE` as a column, although the key then has another type than the column.
+      const isCollated = isFolded && sql !== "" && column?.isMarked === true && column.type.kind === "text" &&
+        column.type.collation === "sensitive";
+      if (column !== undefined && !isCollated) {
+        return { column, length: length === undefined ? undefined : Number(length) };
+      }
+      const type = isFolded ? typeOfDeclared("text", "insensitive") : UNKNOWN;
       const generatedSql = indexedExpressions(sql)[at];
       return {
         column: { ...columns[0]!, name: "", type, isGenerated: true, generatedSql },

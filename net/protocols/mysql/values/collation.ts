@@ -2,6 +2,7 @@
  * Case-insensitive comparison for all of Unicode. Letters that differ only in case are equal. Accents are
  * ignored for ordering but break ties, so `Émile` sorts before `Emma` and does not equal `Emile`.
  */
+import { Buffer } from "node:buffer";
 import type { AddedCollation } from "../../../../core/sql/engine.ts";
 import { isAscii } from "./types.ts";
 
@@ -88,9 +89,18 @@ function generalWeight(folded: string): string {
 }
 
 /** MySQL's `latin1` has these characters at the codes from 0x80. */
-const LATIN1_SYMBOLS = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
+export const LATIN1_SYMBOLS = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
 /** The weights of the characters from `à` to `ÿ` in the Swedish alphabet, which ends in Å, Ä and Ö. */
 const SWEDISH_WEIGHTS = "AAAA\\[\\CEEEEIIIIDNOOOO]÷ØUUUYYÞÿ";
+
+/** Encodes a string in MySQL's `latin1`. A character that it lacks stays in UTF-8, so that no text is lost. */
+export function latin1Bytes(text: string): Uint8Array {
+  const codes = text.replace(/[^\0-\xff]/gu, (character) => {
+    const symbol = LATIN1_SYMBOLS.indexOf(character);
+    return symbol < 0 ? Buffer.from(character).toString("latin1") : String.fromCharCode(0x80 + symbol);
+  });
+  return Buffer.from(codes, "latin1");
+}
 
 function latin1Weight(folded: string): string {
   const symbol = LATIN1_SYMBOLS.indexOf(folded);

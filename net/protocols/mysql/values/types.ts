@@ -53,6 +53,8 @@ export interface TextType {
   readonly coercibility: number;
   /** Whether the string is known to be ASCII. SQLite has built-in case-insensitive comparison for such strings. */
   readonly isAscii?: boolean;
+  /** Whether an explicit `_cs` collation applies, whose order is not implemented. */
+  readonly lacksOrder?: boolean;
   /** Whether a parameter remains a string if it does not fit the type of the values next to it. */
   readonly isKept?: boolean;
   /** The values of an ENUM column, in declaration order. */

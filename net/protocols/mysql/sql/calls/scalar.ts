@@ -2,6 +2,7 @@
 import type { SqlValue } from "../../../../../core/sql/values.ts";
 import { MYSQL_FUNCTIONS, PREFIX } from "../../functions/mysql_functions.ts";
 import { BIGINT, BINARY, DOUBLE, type MysqlType, TEXT } from "../../values/types.ts";
+import { inOwnBytes } from "../expressions/character_sets.ts";
 import { asString, cast, convert, textTypeOf } from "../expressions/conversions.ts";
 import {
   added,
@@ -28,7 +29,7 @@ interface Implementation {
 /**
  * Defines a function.
  * @param signature one letter per argument: `s` for a string that is binary only if the first argument is
- *   binary, `a` for any string, `i` for an integer and `d` for a double. The arguments after `?` are
+ *   binary, `a` for any string, `b` for the bytes of any string, `i` for an integer and `d` for a double. The arguments after `?` are
  *   optional, and `*` repeats the last argument.
  * @param result the result's type, or `first` for a string with the collation of the first argument
  */
@@ -47,6 +48,7 @@ export function converted(context: Context, letters: string, given: readonly Val
   return given.map((value, at) => {
     const letter = letters[at] ?? letters.at(-1);
     if (letter === "a") return stringArgument(context, value);
+    if (letter === "b") return inOwnBytes(context, stringArgument(context, value));
     if (letter === "s") return at === 0 ? first! : inKindOf(context, first!.type, value);
     return value.type.kind === "unknown" || (letter === "d" && value.type.kind === "integer")
       ? value

@@ -91,15 +91,19 @@ function space(context: Context): Value {
  */
 function joinable(context: Context, given: readonly Value[]): readonly Value[] {
   const has = (coercibility: number): boolean =>
-    !context.isDefinition &&
+    (!context.isDefinition || context.guards !== undefined) &&
     given.some(({ type }) => type.kind === "text" && type.coercibility === coercibility);
   const [hasColumn, hasCollate] = [has(Coercibility.column), has(Coercibility.explicit)];
   return given.map((value) =>
     (hasCollate && value.type.kind === "binary") ||
-      (hasColumn && value.isHex && isUtf8(value.constant as Uint8Array))
+      (hasColumn && isHexText(value))
       ? convert(context, value, TEXT)
       : stringArgument(context, value)
   );
+}
+
+function isHexText({ isHex, constant, joinsHex }: Value): boolean {
+  return joinsHex === true || (isHex === true && isUtf8(constant as Uint8Array));
 }
 
 /**
@@ -161,7 +165,7 @@ function hex(context: Context, [given]: readonly Value[]): Value {
   const { type } = given!;
   const number = isNumeric(type) ? convert(context, unrounded(given!), UNSIGNED) : undefined;
   if (number !== undefined && !context.isPortable) return added(ASCII_TEXT, "conv", number, 10, 16);
-  const value = number ?? stringArgument(context, given!);
+  const value = number ?? converted(context, "b", [given!])[0]!;
   // SQLite's function returns an empty string for NULL.
   if (number === undefined && type.kind !== "unknown") {
     return filled(ASCII_TEXT, "iif($1 IS NULL, NULL, hex($1))", [value]);
@@ -184,14 +188,24 @@ function describing(
   });
 }
 
+/** Defines a function that counts bytes. In `latin1`, each character is one byte, so a schema needs no guard. */
+function byteCount(sql: string): CallForm {
+  return form(1, (context, given) => {
+    const values = converted(context, context.isPortable ? "a" : "b", given);
+    const { type } = values[0]!;
+    const isLatin1 = context.isPortable && !context.isKey && type.kind === "text" && type.order === "latin1";
+    return filled(INT, isLatin1 ? sql.replace("octet_", "") : sql, values);
+  });
+}
+
 const CHAR_LENGTH = scalar("a", INT, { own: "char_length", sql: "length($1)", isExactForAscii: true });
-const LENGTH = scalar("a", INT, { sql: "octet_length($1)" });
-const SHA1 = scalar("a", ASCII_TEXT, { own: "sha1" });
+const LENGTH = byteCount("octet_length($1)");
+const SHA1 = scalar("b", ASCII_TEXT, { own: "sha1" });
 
 export const TEXT_CALLS: CallForms = {
-  ASCII: scalar("a", INT, { own: "ascii" }),
+  ASCII: scalar("b", INT, { own: "ascii" }),
   BIN_TO_UUID: scalar("a?i", ASCII_TEXT, { own: "bin_to_uuid" }),
-  BIT_LENGTH: scalar("a", INT, { sql: "(octet_length($1) * 8)" }),
+  BIT_LENGTH: byteCount("(octet_length($1) * 8)"),
   CHAR: form([1, Infinity], (context, given) => {
     const values = converted(context, "i", given);
     return context.isPortable ? builtIn(TEXT, "char", ...values) : added(BINARY, "char_bytes", ...values);
@@ -220,7 +234,11 @@ export const TEXT_CALLS: CallForms = {
   ),
   CONCAT: form([1, Infinity], (context, given) => {
     const values = joinable(context, given);
-    return computed(context, stringTypeOf(typesOf(values)), "concat", values) ?? concatenate(context, values);
+    const type = stringTypeOf(typesOf(values));
+    const result = computed(context, type, "concat", values) ?? concatenate(context, values);
+    const joinsHex = type.kind === "binary" &&
+      values.every((value, at) => value.type.kind !== "binary" || isHexText(given[at]!));
+    return joinsHex ? { ...result, joinsHex } : result;
   }),
   CONCAT_WS: form([2, Infinity], (context, given) => {
     const [type, values] = together(context, given);
@@ -229,7 +247,7 @@ export const TEXT_CALLS: CallForms = {
       ? convert(context, builtIn(TEXT, "concat_ws", ...values), type)
       : added(type, "concat_ws", ...values);
   }),
-  CRC32: scalar("a", { ...UNSIGNED, bits: 32 }, { own: "crc32" }),
+  CRC32: scalar("b", { ...UNSIGNED, bits: 32 }, { own: "crc32" }),
   ELT: selecting("elt", [2, Infinity]),
   EXPORT_SET: selecting("export_set", [3, 5], 4),
   FIND_IN_SET: form(2, (context, given) => {
@@ -249,9 +267,9 @@ export const TEXT_CALLS: CallForms = {
   LPAD: scalar("si?s", "first", { own: "lpad" }),
   LTRIM: trimming("ltrim"),
   MAKE_SET: selecting("make_set", [2, Infinity]),
-  MD5: scalar("a", ASCII_TEXT, { own: "md5" }),
+  MD5: scalar("b", ASCII_TEXT, { own: "md5" }),
   OCTET_LENGTH: LENGTH,
-  ORD: scalar("a", BIGINT, { own: "ord" }),
+  ORD: scalar("b", BIGINT, { own: "ord" }),
   QUOTE: scalar("s", "first", { own: "quote", sql: "quote($1)" }),
   RANDOM_BYTES: scalar("i", BINARY, { sql: "randomblob($1)" }),
   // This is SQLite's function form of the operator.
@@ -274,12 +292,12 @@ export const TEXT_CALLS: CallForms = {
   RTRIM: trimming("rtrim"),
   SHA: SHA1,
   SHA1,
-  SHA2: scalar("ai", ASCII_TEXT, { own: "sha2" }),
+  SHA2: scalar("bi", ASCII_TEXT, { own: "sha2" }),
   SOUNDEX: scalar("a", TEXT, { own: "soundex" }),
   SPACE: scalar("i", ASCII_TEXT, { own: "space" }),
   SUBSTRING,
   SUBSTRING_INDEX: scalar("ssi", "first", { own: "substring_index" }),
-  TO_BASE64: scalar("a", ASCII_TEXT, { own: "to_base64" }),
+  TO_BASE64: scalar("b", ASCII_TEXT, { own: "to_base64" }),
   TRIM: trimming("trim"),
   TRIM_TEXT: form(3, (context, [side, part, given]) => {
     const text = stringArgument(context, given!);

@@ -31,6 +31,12 @@ export function collationNamed(given: string): DeclaredCollation {
   return SORTS_BY_CODE.test(name) ? "general" : "unicode";
 }
 
+/** Whether a case-insensitive collation has rules for a language, such as Swedish, that walraft lacks. */
+export function hasLanguageRules(name: string): boolean {
+  return /_ci$/i.test(name) &&
+    !/^(?:[^_]+_(?:general|unicode|0900|uca1400_a[is]|uca1400_nopad)|latin1_swedish)_/i.test(name);
+}
+
 export function orderIn(collation: DeclaredCollation): TextOrder | undefined {
   return collation === "binary" || collation === "unicode" ? undefined : collation;
 }

@@ -1,6 +1,6 @@
 /** Rejects the values that SQLite would convert or store differently from MySQL. See `guards.ts`. */
 import { MysqlFailure } from "../../failure.ts";
-import { isTemporal, membersOf, type MysqlType, scaleOf } from "../../values/types.ts";
+import { BIGINT, isNumeric, isTemporal, membersOf, type MysqlType, scaleOf } from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
 import type { Column } from "../table_facts.ts";
 import { guarded, inexact } from "./guards.ts";
@@ -13,6 +13,16 @@ export function guardedConversion(context: Context, given: Value, result: Value)
   const rejecting = (condition: string, what: string): Value =>
     guarded(context, result, condition, inexact(what));
   if (from.kind === "unknown") return result;
+  if (from.kind === "json" && isNumeric(to) && context.isStrictMode) {
+    const failure = new MysqlFailure(3156, "22018", "Invalid JSON value for CAST to a number");
+    const checked = guarded(
+      context,
+      result,
+      `json_type(${given.sql}) IN ('null', 'array', 'object')`,
+      failure,
+    );
+    return guardedConversion(context, { ...sqlValueOf(given), type: BIGINT }, checked);
+  }
   if (isTemporal(to) && !isTemporal(from)) return guardedDate(context, given, result);
   if (from.kind === "time" && /time|integer|decimal/.test(to.kind) && !("isCompared" in to)) {
     return rejecting(

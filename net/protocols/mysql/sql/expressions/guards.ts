@@ -25,17 +25,32 @@ export function inexact(what: string): MysqlFailure {
  * @param condition SQL that is true if the statement must fail
  */
 export function guarded(context: Context, value: Value, condition: string, failure: MysqlFailure): Value {
-  const { guards, isTrigger } = context;
+  const { guards } = context;
   if (guards === undefined) return value;
   // The value evaluates its operands' guards. Repeating them would double the SQL at each level.
   const test = guards.slice(-OMITTED_MAX).reduceRight(
     (text, [sql, plain]) => text.replaceAll(sql, () => plain),
     condition,
   );
-  const raise = `${isTrigger ? "RAISE(ABORT, " : FAILING_CALL}${quoted(toBinary(failure.encoded))})`;
-  const sql = `CASE WHEN ${test} THEN ${raise} ELSE ${value.sql} END`;
+  const sql = failingIf(context, value, test, failure);
   guards.push([sql, `(${value.sql})`]);
   return { sql, type: value.type };
+}
+
+/** Like `guarded`, for a value that a statement cannot compute either. A new view or key is rejected instead. */
+export function rejecting(context: Context, value: Value, condition: string, failure: MysqlFailure): Value {
+  if (context.guards !== undefined) return guarded(context, value, condition, failure);
+  if (context.isPortable) throw failure;
+  return { sql: failingIf(context, value, condition, failure), type: value.type };
+}
+
+function failingIf(context: Context, value: Value, condition: string, failure: MysqlFailure): string {
+  return `CASE WHEN ${condition} THEN ${raised(context, failure)} ELSE ${value.sql} END`;
+}
+
+/** Returns an expression that fails the statement. */
+export function raised({ isTrigger }: Context, failure: MysqlFailure): string {
+  return `${isTrigger ? "RAISE(ABORT, " : FAILING_CALL}${quoted(toBinary(failure.encoded))})`;
 }
 
 /** Calls `translate` with guards enabled. */

@@ -64,10 +64,18 @@ export function collatedJson(value: Value): Value {
 }
 
 /** Implements `comparable` for values of which at least one is JSON. The others are compared as JSON scalars. */
-export function comparableJson(context: Context, values: readonly Value[]): readonly Value[] {
+export function comparableJson(
+  context: Context,
+  values: readonly Value[],
+  isOrdered: boolean,
+): readonly Value[] {
   const isJson = ({ type }: Value): boolean => type.kind === "json";
   if (context.isPortable) {
-    if (values.every(isJson)) return values.map(sqlValueOf);
+    if (values.every(isJson)) {
+      return values.map((value) =>
+        context.guards === undefined ? sqlValueOf(value) : documentKey(context, value, isOrdered)
+      );
+    }
     // SQLite would compare `null` as NULL, `true` as 1, and an array or object as a string.
     const isBoolean = values.some(({ type }) => type.kind === "integer" && type.isBoolean === true);
     const types = `'null', 'array', 'object', ${isBoolean ? "'integer', 'real'" : "'true', 'false'"}`;
@@ -98,6 +106,14 @@ export function comparableJson(context: Context, values: readonly Value[]): read
     // The plus sign removes the column's affinity.
     return { sql: `+${operand(value)} COLLATE BINARY`, type: TEXT, level: Level.collate };
   });
+}
+
+/** Returns a key that distinguishes `null` from NULL, `true` from 1, and an array or object from a string. */
+function documentKey(context: Context, value: Value, isOrdered: boolean): Value {
+  const [type, scalar] = [`json_type(${value.sql})`, sqlValueOf(value)];
+  const isOther = `${type} NOT IN ('integer', 'real', 'text')`;
+  if (isOrdered) return guarded(context, scalar, isOther, inexact("Ordering this type of JSON value"));
+  return builtIn(UNKNOWN, "iif", isOther, `CAST(json(${value.sql}) AS BLOB)`, scalar);
 }
 
 /** Converts the operands of BETWEEN, CASE, GREATEST and LEAST, which treat JSON as a number or as printed text. */

@@ -72,6 +72,11 @@ export function withAsciiOrder(context: Context, result: Value, strings: readonl
   return guarded(context, result, tests.join(" OR "), inexact("Ordering non-ASCII strings"));
 }
 
+/** Whether the value is an indexed column of a table, rather than of NEW or OLD. */
+export function isSearchedColumn({ column, source }: Value): boolean {
+  return column?.isIndexed === true && source?.isQualified !== true;
+}
+
 /** Prepares case-insensitive strings for NOCASE, which compares the first one with the others. */
 export function comparableLetters(
   context: Context,
@@ -86,9 +91,7 @@ export function comparableLetters(
   const computed = values.filter(({ constant }) => constant === undefined);
   if (computed.length > 1) {
     const failure = inexact("Ignoring the case of non-ASCII letters");
-    const indexed = values.findIndex(({ column, source }) =>
-      column?.isIndexed === true && source?.isQualified !== true
-    );
+    const indexed = values.findIndex(isSearchedColumn);
     if (indexed < 0 || values.length > 2 || !context.isTrigger) {
       const tests = others.filter(mayBeUnicode).map((other) => mayDifferInCase(subject.sql, other.sql));
       return values.with(0, guarded(context, subject, tests.join(" OR "), failure));

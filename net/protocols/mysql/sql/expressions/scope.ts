@@ -62,6 +62,8 @@ export class Scope {
   /** The sources for which an outer join can supply a row of NULLs. */
   readonly optional = new Set<Source>();
   hasNestedJoin = false;
+  /** Whether USING or NATURAL merges the columns of a parenthesized join, which `Source.merged` does not record. */
+  mergesNestedJoin = false;
   /** Whether the subquery that is being translated belongs to IN or EXISTS. */
   testsSubquery = false;
   where: readonly Token[] | undefined;

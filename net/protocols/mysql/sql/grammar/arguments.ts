@@ -61,7 +61,7 @@ function typeText(tokens: Tokens): string {
   }).join("").trim();
 }
 
-/** Parses `CONVERT(a, CHAR)` and `CONVERT(a USING utf8mb4)`. Every character set except `binary` only selects a collation. */
+/** Parses `CONVERT(a, CHAR)` and `CONVERT(a USING utf8mb4)`. */
 function convert(parser: Parser, inner: Tokens): Expression {
   const [value, charset] = cutAt(inner, "USING");
   if (charset !== undefined) return inCharset(parser.whole(value), charset);

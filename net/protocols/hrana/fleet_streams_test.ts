@@ -106,6 +106,7 @@ Deno.test("a request that meets a move before its first commit is redirected who
     ["v3/pipeline", { requests: [{ type: "batch", batch: { steps } }, { type: "close" }] }],
     ["v3/cursor", { baton: open.baton, batch: { steps } }],
     ["v1/batch", { batch: { steps } }],
+    ["v1/batch", { batch: { steps: steps.slice(1) } }],
     ["v1/execute", { stmt: { sql: INSERT } }],
     ["", { statements: [COUNT, INSERT] }],
   ] as const;
@@ -117,8 +118,8 @@ Deno.test("a request that meets a move before its first commit is redirected who
   await fleet.advance(100);
   await fleet.move("shop", "a", "b");
   moved.resolve();
-  deepStrictEqual(await fleet.finish(Promise.all(responses)), Array(5).fill([200, "a,b", false]));
-  deepStrictEqual(await fleet.rows("b", "shop", COUNT), [[5]]);
+  deepStrictEqual(await fleet.finish(Promise.all(responses)), Array(6).fill([200, "a,b", false]));
+  deepStrictEqual(await fleet.rows("b", "shop", COUNT), [[6]]);
 });
 
 Deno.test("a request that meets a move after a commit gets an error for each remaining statement", async () => {
@@ -211,4 +212,19 @@ Deno.test("a stream whose state does not fit in its baton passes the proxy, and 
   strictEqual(await driver.ask(INSERT), "ok");
   await fixture.fleet.move("shop", "b", "a");
   strictEqual(await driver.ask(INSERT), "rejected: BAD_REQUEST");
+});
+
+Deno.test("a batch that ran as one write is not redirected when a later statement meets a move", async () => {
+  const moved = Promise.withResolvers<void>();
+  await using fixture = await start((sql) => sql.startsWith("DELETE") && moved.promise);
+  const { fleet } = fixture;
+  const driver = new Driver(fixture);
+  const steps = ["BEGIN", INSERT, "COMMIT"].map((sql) => ({ stmt: { sql } }));
+  const response = driver.send({ type: "batch", batch: { steps } }, "DELETE FROM t");
+  await fleet.advance(100);
+  await fleet.move("shop", "a", "b");
+  moved.resolve();
+  strictEqual(await fleet.finish(response), "ok DATABASE_MOVED");
+  match(driver.results[1]!.error!.message, /earlier statements were committed/);
+  deepStrictEqual(await fleet.rows("b", "shop", COUNT), [[1]]);
 });

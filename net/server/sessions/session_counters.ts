@@ -42,13 +42,21 @@ export class SessionCounters {
     }
     if (!this.areLost || !routingPlanOf(sql).readsCounters) return undefined;
     return rejection(
-      "last_insert_rowid() and changes() are unknown because the previous stream was lost; use RETURNING instead",
+      "last_insert_rowid() and changes() are unknown because the previous stream was lost, or a batch had an " +
+        "unknown outcome; use RETURNING instead",
     );
   }
 
   record({ changes, lastInsertRowid }: Counters): void {
     this.values = { changes, lastInsertRowid };
     if (lastInsertRowid !== 0) this.areLost = false;
+  }
+
+  /** Call this after statements whose results are unknown. */
+  lose(): void {
+    this.values = FRESH;
+    this.areLost = true;
+    this.total = undefined;
   }
 
   /** Records `total_changes()` from a statement that ran on the writer. */

@@ -8,7 +8,6 @@ import { scriptsOf } from "./script_file.ts";
 const MODULES = fileURLToPath(new URL("../../../tests/formats/modules/", import.meta.url));
 const STORED = Deno.readTextFileSync(`${MODULES}contract_1.txt`);
 const CURRENT = (await bundleModule(`${MODULES}everything.ts`)).code;
-const WITHOUT_NATIVE = "delete walraftToBase64; delete walraftFromBase64; delete walraftIsBase64;";
 const EVALUATE = `function walraft(_, code) { return "=" + eval(code); }`;
 const engine = scriptsOf();
 
@@ -45,7 +44,7 @@ Deno.test("a stored module that has its own conversion loops returns the same by
   }
 });
 
-Deno.test("native and JavaScript conversion agree on valid and invalid text", async () => {
+Deno.test("a module converts only valid base64", async () => {
   const random = new SeededRandom(2);
   const valid = Array.from({ length: 8 }, (_, length) => random.bytes(length).toBase64());
   const invalid = [
@@ -61,12 +60,10 @@ Deno.test("native and JavaScript conversion agree on valid and invalid text", as
     "AA-_",
     "AAAä",
   ];
-  for (const prefix of ["", WITHOUT_NATIVE]) {
-    const script = await load(prefix + CURRENT);
-    for (const base64 of valid) assert.deepEqual(roundTrip(script, base64), { base64 });
-    assert.deepEqual(roundTrip(script, "AB=="), { base64: "AA==" });
-    for (const base64 of invalid) assert.deepEqual(roundTrip(script, base64), { object: { base64 } });
-  }
+  const script = await load(CURRENT);
+  for (const base64 of valid) assert.deepEqual(roundTrip(script, base64), { base64 });
+  assert.deepEqual(roundTrip(script, "AB=="), { base64: "AA==" });
+  for (const base64 of invalid) assert.deepEqual(roundTrip(script, base64), { object: { base64 } });
 });
 
 Deno.test("a view encodes only its own bytes, and a conversion checks the time limit", async () => {

@@ -1,5 +1,5 @@
 /** Converts statements and results to and from Hrana, libSQL's protocol. */
-import { encodeParameters, fromBase64, toRowObjects } from "../values/json_values.ts";
+import { encodeParameters, toRowObjects } from "../values/json_values.ts";
 import type { SqlStatement, SqlValue, StatementResult, WriteOptions } from "../values/row_types.ts";
 import { invalidArgument } from "../walraft_error.ts";
 
@@ -63,7 +63,7 @@ function fromHrana(value: HranaValue, isExact: boolean): SqlValue {
     case "integer":
       return isExact ? BigInt(value.value) : toInteger(value.value);
     case "blob":
-      return fromBase64(value.base64);
+      return Uint8Array.fromBase64(value.base64);
     default:
       return value.value;
   }

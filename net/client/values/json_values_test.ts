@@ -5,9 +5,7 @@ import {
   decodeValue,
   encodeParameter,
   encodeParameters,
-  fromBase64,
   markReals,
-  toBase64,
   toRowObjects,
 } from "./json_values.ts";
 import type { SqlParameter, SqlValue } from "./row_types.ts";
@@ -106,21 +104,4 @@ Deno.test("toRowObjects() keeps a column named __proto__ and the last of duplica
   ]);
   assert.deepEqual(Object.entries(rows[0] ?? {}), [["__proto__", 1], ["a", 3]]);
   assert.equal(Object.getPrototypeOf(rows[0]), Object.prototype);
-});
-
-Deno.test("toBase64() and fromBase64() work without native base64 support", () => {
-  const prototype = Uint8Array.prototype as { toBase64?: unknown };
-  const constructor = Uint8Array as { fromBase64?: unknown };
-  const native = { to: prototype.toBase64, from: constructor.fromBase64 };
-  const bytes = Uint8Array.from({ length: 20_000 }, (_, i) => (i * 7) & 255);
-  const expected = toBase64(bytes);
-  try {
-    delete prototype.toBase64;
-    delete constructor.fromBase64;
-    assert.equal(toBase64(bytes), expected);
-    assert.deepEqual(fromBase64(expected), bytes);
-  } finally {
-    if (native.to !== undefined) prototype.toBase64 = native.to;
-    if (native.from !== undefined) constructor.fromBase64 = native.from;
-  }
 });

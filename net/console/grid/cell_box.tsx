@@ -1,7 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { toBase64 } from "../../client/values/json_values.ts";
 import type { SqlValue } from "../../client/mod.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { useAction } from "../parts/use_action.ts";
@@ -248,7 +247,7 @@ function Beginning({ value, name }: { readonly value: SqlValue; readonly name: s
   }
   const type = value.length > IMAGE_BYTES_MAX ? undefined : imageType(value);
   if (type === undefined) return <pre tabIndex={0} class="hex">{hexDump(value)}</pre>;
-  return <img src={`data:${type};base64,${toBase64(value)}`} alt={name} />;
+  return <img src={`data:${type};base64,${value.toBase64()}`} alt={name} />;
 }
 
 function FileButton({ onFile }: { readonly onFile: (bytes: Uint8Array) => void }) {

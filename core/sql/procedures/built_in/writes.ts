@@ -21,11 +21,7 @@ export const WRITES: BuiltInModule = {
       }
       for (const { name } of tables.all(KEY_TABLES)) {
         const [row] = tables.all(`SELECT answer FROM ${name} WHERE key = ?`, key);
-        // This file is also compiled for the npm package, where `toBase64` is not declared, so a cast is
-        // needed. The npm package has no idempotency table and never reaches this code.
-        if (row !== undefined) {
-          return { answer: (row.answer as unknown as { toBase64(): string }).toBase64() };
-        }
+        if (row !== undefined) return { answer: (row.answer as Uint8Array).toBase64() };
       }
       return { answer: null };
     },

@@ -1,7 +1,6 @@
 /** Opens a call socket through the dispatcher behind Node.js's `fetch`, so that its proxy and certificates apply. */
 import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER } from "../../../common/call_messages.ts";
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
-import { toBase64 } from "../../values/json_values.ts";
 import type { Runtime } from "../runtime.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
 import { CallSocket, IDLE_MS, type Wire } from "./call_socket.ts";
@@ -59,7 +58,7 @@ const HANDSHAKE_MS_MAX = 3_000;
 /** Rejects if the node, or anything in between, does not accept the socket. */
 export async function openSocket(handshake: Handshake): Promise<Opened> {
   const { node, runtime, token } = handshake;
-  const key = toBase64(crypto.getRandomValues(new Uint8Array(16)));
+  const key = crypto.getRandomValues(new Uint8Array(16)).toBase64();
   const { status, header, socket } = await upgrade(handshake, key);
   const accept = node.getBuiltinModule("node:crypto").createHash("sha1").update(key + ACCEPT_SUFFIX);
   const isValid = status === 101 && header("upgrade")?.toLowerCase() === "websocket" &&

@@ -1,5 +1,5 @@
 /**
- * Writes a CSV file's rows to a local SQLite file during the inspection, which saves a second pass.
+ * Writes a file's rows to a local SQLite file during the inspection, which saves a second pass.
  *
  * The column types come from the first rows, and the draft is kept only if the whole file leads to the same types.
  * A draft never affects the inspection and reports no errors. After any failure it is discarded, and the second
@@ -7,7 +7,13 @@
  */
 import type { RowObserver } from "../../../tabular/inspect_file.ts";
 import { isUneven, type RowChunk } from "../../../tabular/read_rows.ts";
-import { type BoundValue, columnDefinition, RowEncoder } from "../../../tabular/row_encoder.ts";
+import {
+  type BoundValue,
+  columnDefinition,
+  columnValue,
+  RowEncoder,
+  unpackRows,
+} from "../../../tabular/row_encoder.ts";
 import { newStagingName } from "../../../tabular/staging_tables.ts";
 import type { Inspection } from "../../../tabular/tabular_types.ts";
 import { quoteName } from "../../../common/value_text.ts";
@@ -109,7 +115,6 @@ class DraftFile implements Disposable {
     this.#inspection = inspection;
     this.#encoder = new RowEncoder(inspection.columns, inspection);
     this.#table = quoteName(table);
-    if (!this.#encoder.canBind) throw new Error("the values cannot be bound");
     using resources = new DisposableStack();
     const directory = Deno.makeTempDirSync({ prefix: "walraft-load-" });
     resources.defer(() => Deno.removeSync(directory, { recursive: true }));
@@ -126,13 +131,16 @@ class DraftFile implements Disposable {
 
   insert(chunks: readonly RowChunk[]): void {
     const { columns, layout, uneven } = this.#inspection;
+    const { canBind } = this.#encoder;
     for (const { cells, lines } of chunks) {
       const values: BoundValue[] = [];
       cells.forEach((row, i) => {
-        if (uneven === "skip" && isUneven(row, layout.names.length)) return;
-        this.#encoder.bind(row, lines[i] as number, values);
+        if (layout.format === "csv" && uneven === "skip" && isUneven(row, layout.names.length)) return;
+        if (canBind) this.#encoder.bind(row, lines[i] as number, values);
+        else values.push(this.#encoder.encode(row, lines[i] as number));
       });
-      this.#db.insert(this.#table, columns.length, values);
+      if (canBind) this.#db.insert(this.#table, columns.length, values);
+      else this.#db.run({ sql: unpackRows(this.#table, columns.map(columnValue)), params: [`[${values}]`] });
     }
   }
 

@@ -38,8 +38,12 @@ async function secondPass(file: FileSource, inspection: Inspection): Promise<unk
 }
 
 /** Checks that a draft changes no outcome. Returns whether the draft was kept. */
-async function isKept(content: string | Uint8Array, options: ReadOptions = {}): Promise<boolean> {
-  const file = memoryFile(content, "t.csv", 64);
+async function isKept(
+  content: string | Uint8Array,
+  options: ReadOptions = {},
+  name = "t.csv",
+): Promise<boolean> {
+  const file = memoryFile(content, name, 64);
   using draft = new TableDraft("t", 200);
   const inspection = await inspectFile(file, options, { observer: draft }).catch(messageOf);
   deepStrictEqual(inspection, await inspectFile(file, options).catch(messageOf));
@@ -114,6 +118,30 @@ Deno.test("a draft is either discarded or equal to the result of a second pass",
     }
   }
   ok(kept > seeds / 4 && kept < seeds * 3 / 4, `${kept} drafts were kept`);
+});
+
+const JSON_KINDS: readonly (readonly string[])[] = [
+  ["0", "-9223372036854775808", "true", '{"int64": "9007199254740993"}'],
+  ["1.5", "2.0", "-0.0", "Infinity", "NaN"],
+  ['"NaN, }"', String.raw`"\u00e9\"\\"`, '[1, {"a": "]"}]', "99999999999999999999"],
+  ['{ "base64": "AP8=" }', "null"],
+];
+
+Deno.test("a draft of a JSON file is either discarded or equal to the result of a second pass", async () => {
+  let kept = 0;
+  for (let seed = 1; seed <= 60; seed++) {
+    const random = new SeededRandom(seed);
+    const kinds = [random.pick(JSON_KINDS), random.pick(JSON_KINDS), JSON_KINDS.flat()];
+    const rows = Array.from({ length: 40 }, () => {
+      const members = kinds.map((kind, at) => `"c${at}" : ${random.pick(kind)}`).filter(() =>
+        random.chance(0.9)
+      );
+      if (random.chance(0.01)) members.push(random.pick(['"late": 1', '"c0": "late"']));
+      return `{${random.chance(0.2) ? members.reverse() : members}}`;
+    });
+    if (await isKept(rows.join("\n"), {}, "t.ndjson")) kept++;
+  }
+  ok(kept > 10 && kept < 60, `${kept} drafts were kept`);
 });
 
 const repeated = (row: string): string => `name,value\n${`Ann,${row}\n`.repeat(100)}`;

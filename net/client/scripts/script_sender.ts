@@ -3,6 +3,7 @@ import { DEFER_FOREIGN_KEYS } from "../../../core/sql_text/foreign_keys_switch.t
 import type { Database } from "../database.ts";
 import { isWalraftError } from "../walraft_error.ts";
 import { LastWrite, READ_TOTAL } from "./last_write.ts";
+import { MergedInserts } from "./merged_inserts.ts";
 import type { Entry, Request } from "./pending_statements.ts";
 import {
   type CommitFacts,
@@ -63,6 +64,7 @@ export interface Unit<Statement> {
 /** Sends the runner's statements, and passes each result or error back to its statement. */
 export class ScriptSender<Statement extends ScriptStatement> {
   readonly #hooks: ScriptHooks<Statement>;
+  readonly #merged = new MergedInserts();
   /** The statements that have run in the current transaction. */
   #done: { count: number; changes: number; last: Statement | undefined } = nothingDone();
 
@@ -74,9 +76,13 @@ export class ScriptSender<Statement extends ScriptStatement> {
   async commit(unit: Unit<Statement>): Promise<void> {
     const { send = (attempt) => attempt({}) } = this.#hooks;
     const isAlone = unit.delivery === "alone";
+    const mayMerge = unit.delivery === "batch" && unit.defersForeignKeys &&
+      this.#hooks.onResult === undefined;
     const response = await this.#exchange(unit, (requests, options) => {
-      const attempt: Attempt = (checks, rewrite) =>
-        sendWhole(unit, requests, { ...options, ...checks }, rewrite);
+      const attempt: Attempt = (checks, rewrite) => {
+        const sendAll = (all: readonly Request[]) => sendWhole(unit, all, { ...options, ...checks }, rewrite);
+        return mayMerge ? this.#merged.send(requests, sendAll) : sendAll(requests);
+      };
       return send(attempt, statementsOf(unit.entries), isAlone);
     });
     this.noteCommit(response, isAlone);

@@ -57,10 +57,13 @@ export class StatementTooLongError extends Error {
   override readonly name = "StatementTooLongError";
 }
 
+/**
+ * Matches whole tokens that are not parameters, comments or semicolons. In an INSERT, no other token matters. The counts
+ * bound the pattern's stack and its backtracking.
+ */
+const VALUES = /(?:[^'"`[;?:@$#/,)-]{0,64}(?:'[^']*'|[,)])){1,1000}/y;
 /** Token kinds that the next chunk could extend. For example, "-" could become the start of a comment. */
 const GROWING: ReadonlySet<TokenKind> = new Set(["word", "variable", "other"]);
-
-const NEWLINE = 0x0a;
 
 /** The maximum length of an unterminated statement, in UTF-16 code units. */
 const CHARACTERS_MAX = 64 * 1024 * 1024;
@@ -146,6 +149,7 @@ export class StatementScanner {
         if (!this.#skipTo(this.#closing)) break;
         continue;
       }
+      if (this.#draft.firstWord === "INSERT" && this.#skipValues()) continue;
       const from = this.#position;
       const [kind, end] = tokenAt(this.#text, from);
       if (end === this.#text.length && !isFinal && GROWING.has(kind)) break;
@@ -170,6 +174,14 @@ export class StatementScanner {
   rest(): StatementText | undefined {
     this.#position = this.#text.length;
     return this.#cut(this.#position);
+  }
+
+  /** @returns whether there were any */
+  #skipValues(): boolean {
+    VALUES.lastIndex = this.#position;
+    if (!VALUES.test(this.#text)) return false;
+    this.#position = VALUES.lastIndex;
+    return true;
   }
 
   /** @returns whether the closing delimiter was found */
@@ -213,9 +225,10 @@ export class StatementScanner {
   }
 
   #countLinesTo(position: number): void {
-    for (; this.#linePosition < position; this.#linePosition += 1) {
-      if (this.#text.charCodeAt(this.#linePosition) === NEWLINE) this.#line += 1;
-    }
+    if (position <= this.#linePosition) return;
+    const passed = this.#text.slice(this.#linePosition, position);
+    for (let at = passed.indexOf("\n"); at >= 0; at = passed.indexOf("\n", at + 1)) this.#line += 1;
+    this.#linePosition = position;
   }
 
   #dropConsumed(): void {

@@ -354,3 +354,21 @@ Deno.test("StatementScanner scans a long statement in linear time", () => {
   const [statement] = scanner.push("(2, '');");
   strictEqual(statement?.text.length, 21 + count * row.length + 7);
 });
+
+Deno.test("StatementScanner splits an INSERT like any other statement, although it skips the values", () => {
+  const piece = fc.constantFrom(..."'\"`[];?:@$#/*-,() \n1aé", "--", "/*", "*/", "a$b", "?2", "a".repeat(70));
+  fc.assert(
+    fc.property(fc.array(piece, { maxLength: 40, size: "max" }), fc.nat(40), (pieces, cut) => {
+      const scan = (keyword: string): string => {
+        const scanner = new StatementScanner();
+        const chunks = [`${keyword} ${pieces.slice(0, cut).join("")}`, pieces.slice(cut).join("")];
+        return JSON.stringify([chunks.map((chunk) => scanner.push(chunk)), scanner.finish()]).replaceAll(
+          keyword,
+          "",
+        );
+      };
+      strictEqual(scan("INSERT"), scan("UPDATE"));
+    }),
+    { numRuns: 3_000, seed: 1 },
+  );
+});

@@ -4,7 +4,7 @@ import type { Json } from "./calls/attempt.ts";
 import { Consumers } from "./consumers.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { toNodeTimeoutMs } from "./values/call_arguments.ts";
-import { decodeRowArrays, toRowObjects } from "./values/json_values.ts";
+import { decodeRowObject } from "./values/json_values.ts";
 import { knownOptions } from "./values/option_checks.ts";
 import type { CallOptions, QueryOptions, SqlRow } from "./values/row_types.ts";
 import { invalidArgument, isWalraftError } from "./walraft_error.ts";
@@ -243,19 +243,13 @@ function toBatch(response: Json, asBigint: boolean): ChangeBatch {
       more,
     };
   }
-  const toRow = (row: unknown) =>
-    row === null
-      ? null
-      : toRowObjects(decodeRowArrays([Object.values(row!)], asBigint), Object.keys(row!))[0];
-  const changes = (response.changes as Json[]).map((change) =>
-    ({
-      ...change,
-      key: toRow(change.key),
-      old: toRow(change.old),
-      new: toRow(change.new),
-      position: withHistory(change.position),
-      ...history,
-    }) as RowChange
-  );
-  return { changes, start, position, ...history, index, more };
+  // The changes are decoded in place, because copying them would take as long as parsing them.
+  const changes = response.changes as Json[];
+  for (const change of changes) {
+    for (const row of [change.key, change.old, change.new]) {
+      if (row !== null) decodeRowObject(row as Json, asBigint);
+    }
+    Object.assign(change, { position: withHistory(change.position) }, history);
+  }
+  return { changes: changes as unknown as RowChange[], start, position, ...history, index, more };
 }

@@ -10,9 +10,17 @@ import type { EncodedFields, ResultFormat } from "../values.ts";
 import { BtreeFile } from "./btree_file.ts";
 import type { HolderHints } from "./changed_chains.ts";
 import { omittedTrees, summarize } from "./change_summary.ts";
-import { type ChangeDetail, encodeChanges, encodeSummary, type PlacedChange } from "./encode_changes.ts";
+import {
+  type ChangeDetail,
+  encodeChanges,
+  encodeProduced,
+  encodeSummary,
+  type LazyRow,
+  type PlacedChange,
+} from "./encode_changes.ts";
 import { type FeedTable, feedTables, rootPages } from "./feed_tables.ts";
 import { changesOf, type Lookup, lookUp, lookupsOf, type Side } from "./row_lookups.ts";
+import { scanRows } from "./scanned_rows.ts";
 import { findTouchedTrees, listedPagesMax, scannedTrees, type TouchedTrees } from "./touched_trees.ts";
 import { differingCells, TreeCursor } from "./tree_difference.ts";
 
@@ -62,6 +70,12 @@ interface Entry {
   readonly lookups: readonly Lookup[];
 }
 
+/** The entries for one part. `next` is set if the search stopped at a limit. */
+interface FoundEntries {
+  readonly entries: readonly Entry[];
+  readonly next?: ChangePlace;
+}
+
 const NO_PAGES: PageSource = { pageSize: 512, pageCount: () => 0, readPage: () => false };
 /** The approximate size of a change without its rows. */
 const CHANGE_BYTES = 128;
@@ -104,16 +118,11 @@ export class ChangeReader {
       const summary = summarize(files, olderRoots, { tables: newer, omitted }, touched);
       return { fields: encodeSummary(summary, format), isSchemaChanged: false };
     }
-    const { entries, next: unscanned } = findEntries(files, older, newer, touched, task);
-    const count = readRows(entries, states, files.after);
-    const { changes, next = entries[count]?.place ?? unscanned } = placeChanges(
-      entries.slice(0, count),
-      task,
-    );
-    if (next === undefined && changes.length > 0) changes.push({ ...changes.pop()!, position: `${task.to}` });
+    const found = findEntries(files, older, newer, touched, task);
+    const read = states.before === undefined ? readInserts : readChanges;
+    const { fields, next } = read(found, states, files.after, task, format);
     if (next !== undefined && listed !== undefined) this.#unfinished.set(key, listed);
     else this.#unfinished.delete(key);
-    const fields = encodeChanges(changes, format, task.detail === "stored");
     if (fields.bytes.length <= (task.bytesMax ?? Infinity)) return { fields, next, isSchemaChanged: false };
     return { fields: encodeChanges([], format), isSchemaChanged: false, isTooLarge: true };
   }
@@ -160,14 +169,13 @@ function haveSameDefinitions(older: readonly FeedTable[], newer: readonly FeedTa
   return older.length === newer.length && newer.every(({ sql }) => definitions.has(sql));
 }
 
-/** Finds the differing entries for one part. `next` is set if the search stopped at a limit. */
 function findEntries(
   files: Record<Side, BtreeFile>,
   older: readonly FeedTable[],
   newer: readonly FeedTable[],
   touched: TouchedTrees | undefined,
   { from, to, place: start, changesMax }: ChangesTask,
-): { entries: Entry[]; next?: ChangePlace } {
+): FoundEntries {
   const olderRoots = new Map(older.map(({ name, root }) => [name, root]));
   const entries: Entry[] = [];
   let stepsLeft: number = LIMITS.changeStepsMax;
@@ -203,6 +211,53 @@ function findEntries(
   return { entries };
 }
 
+function readChanges(
+  { entries, next: unscanned }: FoundEntries,
+  states: ComparedStates,
+  file: BtreeFile,
+  task: ChangesTask,
+  format: ResultFormat,
+): Pick<ChangesPart, "fields" | "next"> {
+  const count = readRows(entries, states, file);
+  const { changes, next = entries[count]?.place ?? unscanned } = placeChanges(entries.slice(0, count), task);
+  if (next === undefined && changes.length > 0) changes.push({ ...changes.pop()!, position: `${task.to}` });
+  return { fields: encodeChanges(changes, format, task.detail === "stored"), next };
+}
+
+/** Returns what `readChanges` would if the older state is empty, but keeps only one row at a time. */
+function readInserts(
+  { entries, next: unscanned }: FoundEntries,
+  { after }: ComparedStates,
+  { encoding }: BtreeFile,
+  task: ChangesTask,
+  format: ResultFormat,
+): Pick<ChangesPart, "fields" | "next"> {
+  let count = 0;
+  let bytesLeft = LIMITS.changeBytesMax / 2;
+  const produce = (write: (change: PlacedChange) => void): void => {
+    const take = (lookup: Lookup, row: LazyRow, size: () => number): boolean => {
+      const { place } = entries[count++]!;
+      const isLast = count === entries.length && unscanned === undefined;
+      const position = isLast ? `${task.to}` : positionAfter(place, 0, task);
+      if (place.skip === 0) write({ lookup, after: row, position });
+      // A resumed entry's change was already returned, but its row still counts.
+      else for (const value of row) if (typeof value === "function") value();
+      return (bytesLeft -= CHANGE_BYTES + size()) > 0;
+    };
+    for (
+      const lookups of Map.groupBy(entries.map((entry) => entry.lookups[0]!), ({ table }) => table).values()
+    ) {
+      if (bytesLeft > 0) after.inspect((database) => scanRows(lookups, database, encoding, take));
+    }
+  };
+  const fields = encodeProduced(produce, format, task.detail === "stored");
+  return { fields, next: entries[count]?.place ?? unscanned };
+}
+
+function positionAfter(place: ChangePlace, change: number, { from, to }: ChangesTask): string {
+  return formatPosition({ from, partial: { to, place: { ...place, skip: change + 1 } } });
+}
+
 /** Reads the rows of as many entries as fit in a response, but of at least one. Returns that number. */
 function readRows(entries: readonly Entry[], states: ComparedStates, { encoding }: BtreeFile): number {
   let count = entries.length;
@@ -223,15 +278,15 @@ function readRows(entries: readonly Entry[], states: ComparedStates, { encoding 
 /** Gives each change its position. `next` is set if some changes did not fit. */
 function placeChanges(
   entries: readonly Entry[],
-  { from, to, changesMax, detail }: ChangesTask,
+  task: ChangesTask,
 ): { changes: PlacedChange[]; next?: ChangePlace } {
+  const { changesMax, detail } = task;
   const changes: PlacedChange[] = [];
   for (const { place, lookups } of entries) {
     const all = lookups.flatMap((lookup) => changesOf(lookup, detail === "stored"));
     for (let at = place.skip; at < all.length; at++) {
       if (changes.length === changesMax) return { changes, next: { ...place, skip: at } };
-      const position = formatPosition({ from, partial: { to, place: { ...place, skip: at + 1 } } });
-      changes.push({ ...all[at]!, position });
+      changes.push({ ...all[at]!, position: positionAfter(place, at, task) });
     }
   }
   return { changes };

@@ -39,6 +39,8 @@ class NativeDatabase {
   writeCount = 0;
   /** The largest share of `readCount` that one part had. */
   partReadCount = 0;
+  /** The number of changes that the last `change` had found after each part. */
+  partSizes: number[] = [];
   readonly #path = Deno.makeTempFileSync();
   readonly #native = new DatabaseSync(this.#path);
   readonly #reader = new ChangeReader();
@@ -47,8 +49,9 @@ class NativeDatabase {
     this.#native.exec(`PRAGMA page_size = ${PAGE_SIZE}; PRAGMA synchronous = off; ${script}`);
   }
 
-  /** Runs a script, and returns its changes from all parts. */
+  /** Runs a script, and returns its changes from all parts. If `task.from` is 0, the older state is empty. */
   async change(script: string, task: Partial<ChangesTask> = {}): Promise<Found[]> {
+    this.partSizes = [];
     const older = Deno.readFileSync(this.#path);
     this.#native.exec(script);
     const newer = Deno.readFileSync(this.#path);
@@ -63,13 +66,14 @@ class NativeDatabase {
     do {
       const { readCount } = this;
       const states = {
-        before,
+        before: task.from === 0 ? undefined : before,
         after,
         changedPages: (countMax: number) => changed.length > countMax ? undefined : changed,
         isChanged: (page: number) => written.has(page),
       };
       const part = this.#reader.read(states, { from: 1, to: 2, changesMax: 1_000, ...task, place }, "json");
       found.push(...JSON.parse(`{${Buffer.from(part.fields.bytes)}}`).changes);
+      this.partSizes.push(found.length);
       place = part.next;
       this.partReadCount = Math.max(this.partReadCount, this.readCount - readCount);
     } while (place !== undefined);
@@ -222,5 +226,52 @@ Deno.test("stored positions keep their meaning", async () => {
   deepStrictEqual(positions.map(parsePosition).map(formatPosition), positions);
   for (const text of ["", "-1", "1.5", "v2-1-2-2-1-0.0-1", "v1-2-2-2-1-0.0-1"]) {
     throws(() => parsePosition(text), { code: "bad_request" });
+  }
+});
+
+const VALUES = [
+  "NULL",
+  "-9223372036854775808",
+  "7",
+  "2.0",
+  "1e999",
+  "'é\"'",
+  "CAST(x'ff00' AS TEXT)",
+  "x''",
+  "x'00ff'",
+];
+const SCANNED_TABLES = [
+  "(k INTEGER PRIMARY KEY, a REAL, b)",
+  "(k TEXT PRIMARY KEY, a, b, c AS (k || 'c'))",
+  "(k, a, b, PRIMARY KEY (k DESC)) WITHOUT ROWID",
+  "(k, a, b, rowid DEFAULT 3)",
+  "(k NOT NULL PRIMARY KEY, a, b, rowid, oid, _rowid_)",
+];
+
+Deno.test("ChangeReader returns the same inserts and parts from an empty database as from empty tables", async () => {
+  for (const [seed, encoding] of ["UTF-8", "UTF-8", "UTF-16le"].entries()) {
+    const random = new SeededRandom(seed);
+    const schema = SCANNED_TABLES.map((columns, at) =>
+      `CREATE TABLE t${at} ${columns}; CREATE INDEX i${at} ON t${at} (a, b, k);`
+    );
+    using database = new NativeDatabase(`PRAGMA encoding = '${encoding}'; ${schema.join("")}`);
+    const value = (): string => random.chance(0.02) ? "zeroblob(800000)" : random.pick(VALUES);
+    const inserts = SCANNED_TABLES.flatMap((_, at) =>
+      Array.from({ length: 30 }, () => {
+        const key = BigInt(random.word()) * 2n ** 31n - 2n ** 62n;
+        return `INSERT INTO t${at} (k, a, b) VALUES (${key}, ${value()}, ${value()});`;
+      })
+    );
+    const task = { changesMax: [1_000, 7, 40][seed]!, detail: seed === 1 ? "stored" : undefined } as const;
+    const rowsOf = (found: readonly Found[]) => found.map((change) => ({ ...change, position: "" }));
+    const compared = await database.change(`BEGIN; ${inserts.join("")} COMMIT`, task);
+    const { partSizes } = database;
+    const scanned = await database.change("", { ...task, from: 0 });
+    deepStrictEqual([rowsOf(scanned), database.partSizes], [rowsOf(compared), partSizes]);
+    strictEqual(scanned.at(-1)!.position, "2");
+    for (const at of [0, 29, random.integer(30, 147), 148]) {
+      const { place } = parsePosition(scanned[at]!.position).partial!;
+      deepStrictEqual(await database.change("", { ...task, from: 0, place }), scanned.slice(at + 1));
+    }
   }
 });

@@ -4,7 +4,7 @@ import { encoderOf } from "../results/plain_fields.ts";
 import type { ValueEncoder } from "../results/value_encoder.ts";
 import type { EncodedFields, ResultFormat } from "../values.ts";
 import type { ChangeSummary } from "./change_summary.ts";
-import type { Row, RowChange, RowValue } from "./row_lookups.ts";
+import type { RowChange, RowValue } from "./row_lookups.ts";
 
 /**
  * - `summary`: the fields `tables` and `omitted` instead of rows
@@ -12,7 +12,11 @@ import type { Row, RowChange, RowValue } from "./row_lookups.ts";
  */
 export type ChangeDetail = "summary" | "stored";
 
-export interface PlacedChange extends RowChange {
+/** A function reads its value just before the value is encoded. */
+export type LazyRow = readonly (RowValue | (() => RowValue))[];
+
+export interface PlacedChange extends Omit<RowChange, "after"> {
+  readonly after?: LazyRow;
   /** The position from which a reader receives exactly the later changes. */
   readonly position: string;
 }
@@ -25,6 +29,24 @@ export function encodeChanges(
 ): EncodedFields {
   const encoder = requireEncoder(format);
   writeList(encoder, "changes", changes, (change) => writeChange(encoder, change, isStored));
+  return { format, count: 1, bytes: encoder.take() };
+}
+
+/** Like `encodeChanges`, but encodes each change as soon as `produce` passes it on. */
+export function encodeProduced(
+  produce: (write: (change: PlacedChange) => void) => void,
+  format: ResultFormat,
+  isStored: boolean,
+): EncodedFields {
+  const encoder = requireEncoder(format);
+  encoder.key("changes");
+  const mark = encoder.beginOpenArray();
+  let count = 0;
+  produce((change) => {
+    if (count++ > 0) encoder.separator();
+    writeChange(encoder, change, isStored);
+  });
+  encoder.endOpenArray(mark, count);
   return { format, count: 1, bytes: encoder.take() };
 }
 
@@ -102,7 +124,7 @@ function writeChange(
 function writeRow(
   encoder: ValueEncoder,
   columns: readonly string[],
-  row: Row | undefined,
+  row: LazyRow | undefined,
   isStored: boolean,
 ): void {
   if (row === undefined) return encoder.null();
@@ -110,7 +132,8 @@ function writeRow(
   columns.forEach((column, at) => {
     if (at > 0) encoder.separator();
     encoder.key(column);
-    writeValue(encoder, row[at]!, isStored);
+    const value = row[at]!;
+    writeValue(encoder, typeof value === "function" ? value() : value, isStored);
   });
   encoder.endMap();
 }

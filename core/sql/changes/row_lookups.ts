@@ -72,16 +72,19 @@ export function lookUp(
   const sql = `SELECT * FROM main.${quoted(table.name)} WHERE ${conditions.join(" AND ")}`;
   const row = database.read(sql, (statement, next) => {
     bindParameters(statement, parameters);
-    return next() ? table.columns.map((_, column) => copy(statement, column)) : undefined;
+    return next() ? table.columns.map((_, column) => copy(valueAt(statement, column))) : undefined;
   });
   if (row === undefined) {
     if (!has[side]) return 0;
-    const message =
-      `Cannot read changes: the key of table ${table.name} is corrupt; run PRAGMA integrity_check`;
-    throw new NodeError("sql_error", message);
+    throw corruptKey(table);
   }
   rows[side] = row;
-  return row.reduce<number>((sum, value, at) => sum + table.columns[at]!.length + sizeOf(value), 0);
+  return row.reduce<number>((sum, value, at) => sum + sizeOf(table.columns[at]!, value), 0);
+}
+
+export function corruptKey({ name }: FeedTable): NodeError {
+  const message = `Cannot read changes: the key of table ${name} is corrupt; run PRAGMA integrity_check`;
+  return new NodeError("sql_error", message);
 }
 
 /**
@@ -117,16 +120,22 @@ function operand(value: StoredValue, encoding: TextEncoding, parameters: SqlValu
   return "?";
 }
 
-function copy(row: EngineStatement, column: number): RowValue {
+function copy(value: RowValue): RowValue {
+  if (typeof value !== "object" || value === null || "real" in value) return value;
+  return "text" in value ? { text: value.text.slice() } : value.slice();
+}
+
+/** Text and blobs are views of SQLite's memory, which are valid only until the next call. */
+export function valueAt(row: EngineStatement, column: number): RowValue {
   switch (row.columnType(column)) {
     case StorageClass.integer:
       return row.columnInteger(column);
     case StorageClass.real:
       return { real: row.columnReal(column) };
     case StorageClass.text:
-      return { text: row.columnText(column).slice() };
+      return { text: row.columnText(column) };
     case StorageClass.blob:
-      return row.columnBlob(column).slice();
+      return row.columnBlob(column);
     default:
       return null;
   }
@@ -135,9 +144,10 @@ function copy(row: EngineStatement, column: number): RowValue {
 /** The size of a number, or of the punctuation around a string or blob. */
 const VALUE_BYTES = 16;
 
-function sizeOf(value: RowValue): number {
-  if (typeof value !== "object" || value === null || "real" in value) return VALUE_BYTES;
-  return VALUE_BYTES + ("text" in value ? value.text : value).length;
+/** Returns a field's approximate size in a response. */
+export function sizeOf(column: string, value: RowValue): number {
+  if (typeof value !== "object" || value === null || "real" in value) return column.length + VALUE_BYTES;
+  return column.length + VALUE_BYTES + ("text" in value ? value.text : value).length;
 }
 
 function isSameRow(a: Row, b: Row): boolean {

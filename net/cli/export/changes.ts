@@ -7,6 +7,9 @@ import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { formatName, formatRow } from "../diff/diff_text.ts";
 
+/** Reading every row is faster in larger batches. Many more would not fit in a response. */
+const INITIAL_LIMIT = 4_000;
+
 export const CHANGES = clientCommand({
   name: "changes",
   summary: "print or follow inserted, updated and deleted rows",
@@ -64,6 +67,7 @@ the given index. The position for the next run is printed to standard error.`,
       until,
       tables,
       follow,
+      limit: after === "0" ? INITIAL_LIMIT : undefined,
       integers: "bigint",
       signal,
     });
@@ -86,16 +90,16 @@ function markReal(value: SqlValue): SqlValue | { real: number } {
   return Number.isSafeInteger(value) ? { real: value as number } : value;
 }
 
-/** Values use the HTTP API's encoding. */
+/** Values use the HTTP API's encoding. They are replaced in place. */
 function toJson(change: Change): string {
-  if (change.op === "reset") return `${JSON.stringify(change)}\n`;
-  const [key, old, next] = [change.key, change.old, change.new].map((row) =>
-    row &&
-    Object.fromEntries(
-      Object.entries(row).map(([name, value]) => [name, encodeParameter(markReal(value), name)]),
-    )
-  );
-  return `${JSON.stringify({ ...change, key, old, new: next })}\n`;
+  for (const row of change.op === "reset" ? [] : [change.key, change.old, change.new]) {
+    const values: Record<string, unknown> = row ?? {};
+    for (const name of Object.keys(values)) {
+      const value = values[name] as SqlValue;
+      if (typeof value !== "string") values[name] = encodeParameter(markReal(value), name);
+    }
+  }
+  return `${JSON.stringify(change)}\n`;
 }
 
 const RESET_REASONS = {

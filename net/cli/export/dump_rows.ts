@@ -17,16 +17,19 @@ export function* dumpRows(db: CopiedDatabase, table: string, charactersMax: numb
   const names = rowid === undefined ? stored : [rowid, ...stored];
   const isAll = rowid === undefined && stored.length === info.length;
   const start = `INSERT INTO ${quoteName(table)}${isAll ? "" : `(${names.join(",")})`} VALUES(`;
-  let chunk = "";
-  for (const row of storedRows(db, table, stored, rowid)) {
-    const literals = literalsOf(row, charactersMax);
-    if (literals !== undefined) chunk += `${start}${literals});\n`;
-    if (literals !== undefined && chunk.length < CHUNK_BYTES) continue;
+  for (const rows of storedRows(db, table, stored, rowid)) {
+    let chunk = "";
+    for (const row of rows) {
+      const literals = literalsOf(row, charactersMax);
+      if (literals !== undefined) chunk += `${start}${literals});\n`;
+      else {
+        yield chunk;
+        chunk = "";
+        yield* dumpLargeRow(start, row, unusedName(db), charactersMax);
+      }
+    }
     yield chunk;
-    chunk = "";
-    if (literals === undefined) yield* dumpLargeRow(start, row, unusedName(db), charactersMax);
   }
-  yield chunk;
 }
 
 /** Returns undefined if the literals would be too long. */

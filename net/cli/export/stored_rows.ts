@@ -1,6 +1,6 @@
 /** Reads a table's exact values. The driver alone would truncate text at NUL, and replace invalid characters. */
 import { Buffer, isUtf8 } from "node:buffer";
-import type { SqlValue } from "../../client/mod.ts";
+import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import type { CopiedDatabase } from "./copied_database.ts";
 
@@ -27,7 +27,7 @@ const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
 const STRING_BYTES_MAX = 1024 * 1024;
 
 /**
- * Yields the rows in storage order. Throws if not all of them can be read.
+ * Yields the rows in storage order, in chunks. Throws if not all of them can be read.
  *
  * @param columns quoted names
  * @param rowid a name for the rowid, if each row is to begin with it
@@ -37,7 +37,7 @@ export function* storedRows(
   table: string,
   columns: readonly string[],
   rowid: string | undefined,
-): Generator<StoredValue[]> {
+): Generator<StoredValue[][]> {
   // A table can be as wide as a result, so a random prefix, not another column, distinguishes text from blobs.
   const mark = `'${crypto.randomUUID()}'`;
   const [prefix, encoding] = db.all(
@@ -47,19 +47,27 @@ export function* storedRows(
     value instanceof Uint8Array && prefix.every((byte, at) => value[at] === byte)
       ? new StoredText(toUtf8(value.subarray(prefix.length), encoding))
       : value;
-  const results = columns.map((name) =>
-    `iif(typeof(${name}) = 'text' AND (octet_length(${name}) > ${STRING_BYTES_MAX} OR ` +
-    `instr(CAST(${name} AS BLOB), x'00') OR ${name} GLOB ${NON_ASCII}), CAST(${mark} || ${name} AS BLOB), ${name})`
-  );
-  const select = (list: string): IteratorObject<readonly SqlValue[], undefined> =>
-    Iterator.from(db.query(`SELECT ${list} FROM ${quoteName(table)} NOT INDEXED`).rows).flatMap((rows) =>
-      rows
-    );
-  const rowids = rowid === undefined ? undefined : select(rowid);
   let count = 0;
-  for (const row of select(results.join(", "))) {
-    count++;
-    yield rowids === undefined ? row.map(restore) : [rowids.next().value![0]!, ...row.map(restore)];
+  const select = (list: string): Iterable<readonly SqlRowArray[]> =>
+    db.query(`SELECT ${list} FROM ${quoteName(table)} NOT INDEXED LIMIT -1 OFFSET ${count}`).rows;
+  // Searching for non-ASCII text is slow, so it starts only after the driver may have replaced a character.
+  for (const isCareful of encoding === "UTF-8" ? [false, true] : [true]) {
+    const results = columns.map((name) =>
+      `iif(typeof(${name}) = 'text' AND (octet_length(${name}) > ${STRING_BYTES_MAX} OR ` +
+      `instr(CAST(${name} AS BLOB), x'00')${isCareful ? ` OR ${name} GLOB ${NON_ASCII}` : ""}), ` +
+      `CAST(${mark} || ${name} AS BLOB), ${name})`
+    );
+    const rowids = rowid === undefined ? undefined : Iterator.from(select(rowid)).flatMap((rows) => rows);
+    let isDone = true;
+    for (const rows of select(results.join(", "))) {
+      isDone = isCareful || !rows.some((row) => row.some(hasReplacement));
+      if (!isDone) break;
+      count += rows.length;
+      yield rows.map((row) =>
+        rowids === undefined ? row.map(restore) : [rowids.next().value![0]!, ...row.map(restore)]
+      );
+    }
+    if (isDone) break;
   }
   // Deno's driver ends an iteration without an error if the query fails on a row.
   const total = Number(db.all(`SELECT count(*) FROM ${quoteName(table)}`)[0]?.[0]);
@@ -68,6 +76,8 @@ export function* storedRows(
     `Cannot dump table ${table}: only ${count} of ${total} rows could be read; copy the database with walraft backup`,
   );
 }
+
+const hasReplacement = (value: SqlValue): boolean => typeof value === "string" && value.includes("\ufffd");
 
 /** A surrogate without its partner becomes three bytes, as in SQLite's `char()`. */
 function toUtf8(bytes: Uint8Array, encoding: string): Uint8Array {

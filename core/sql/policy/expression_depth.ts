@@ -179,10 +179,20 @@ export function expressionDepth(sql: string, depthMax: number): number {
       if (SYMBOL_PAIRS.has(pair)) end += 1;
       levels.current.operator(SYMBOL_STRENGTH.get(pair) ?? SYMBOL_STRENGTH.get(first)!);
     }
+    if (first === ",") end = afterLiterals(sql, end);
     previousWord = word;
     start = skipBlank(sql, end);
   }
   return levels.closeAll();
+}
+
+/** The bound on repetitions limits the memory for backtracking. */
+const LITERALS = /(?: ?(?:\d[\d.]*|NULL|x?(?:'[^']*'){1,16}),){1,64}/y;
+
+/** Skips list items that are single literals. They add no depth, and make up most of a large INSERT. */
+function afterLiterals(sql: string, start: number): number {
+  LITERALS.lastIndex = start;
+  return LITERALS.test(sql) ? LITERALS.lastIndex : start;
 }
 
 function noteWord(levels: Levels, word: string, previousWord: string): void {

@@ -35,6 +35,13 @@ Deno.test("operators inside literals, names and comments do not count", () => {
   assert.equal(expressionDepth("SELECT 'never closed + 1"), 1);
 });
 
+Deno.test("literals in a list hide no operator", () => {
+  for (const literals of ["1, 2.5,NULL, x'00', 'a'',b',", "',', '(', '+',", "1,".repeat(200)]) {
+    assert.equal(expressionDepth(`SELECT 0, ${literals} 1 + 'a' || 'b', 2`), 3);
+    assert.equal(expressionDepth(`SELECT 0, ${literals} 'a, 1 + 1', 2`), 1);
+  }
+});
+
 Deno.test("unbalanced SQL is scanned without error and left for SQLite to reject", () => {
   for (const text of [")))", "(((", "CASE CASE", "END END", "", "/*", "'"]) {
     assert.ok(expressionDepth(text) >= 1);

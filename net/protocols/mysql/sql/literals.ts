@@ -7,11 +7,18 @@ import { Buffer } from "node:buffer";
 const HAS_HIGH_BYTES = /[\x80-\xff]/;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** This loop is several times as fast as Deno's `Buffer.from(binary, "latin1")`. */
+export function bytesOfBinary(binary: string): Uint8Array {
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+
 /** Decodes a binary string as UTF-8. Returns undefined if it is invalid. */
 export function toText(binary: string): string | undefined {
   if (!HAS_HIGH_BYTES.test(binary)) return binary;
   try {
-    return UTF8.decode(Buffer.from(binary, "latin1"));
+    return UTF8.decode(bytesOfBinary(binary));
   } catch {
     return undefined;
   }
@@ -27,8 +34,8 @@ export function toBinary(text: string): string {
  * would end the literal at the NUL.
  */
 export function quoted(value: string): string {
-  if (value.includes("\0")) return `CAST(${blob(Buffer.from(value, "latin1"))} AS TEXT)`;
-  return `'${value.replaceAll("'", "''")}'`;
+  if (value.includes("\0")) return `CAST(${blob(bytesOfBinary(value))} AS TEXT)`;
+  return `'${value.includes("'") ? value.replaceAll("'", "''") : value}'`;
 }
 
 /** Quotes a table or column name. */

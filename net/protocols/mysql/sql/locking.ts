@@ -1,6 +1,7 @@
 /** Finds the locks that a statement requests. The session takes them; see `session/client_transactions.ts`. */
 import { syntaxFailure } from "../failure.ts";
 import { isNext, listOf } from "./grammar/clauses.ts";
+import { LiteralRow } from "./grammar/literal_rows.ts";
 import type { Token } from "./grammar/statement.ts";
 import { tableNameAt } from "./grammar/tables.ts";
 import { plainName, toText } from "./literals.ts";
@@ -55,6 +56,7 @@ export function lockingOf(tokens: Tokens): Locking | undefined {
 /** Combines the locking clauses of a query and its subqueries into the strongest lock and the shortest wait. */
 function rowLocks(tokens: Tokens, found: (Locking & { kind: "rows" }) | undefined): typeof found {
   for (let at = 0; at < tokens.length; at += 1) {
+    if (tokens[at] instanceof LiteralRow) continue;
     const { word, inner } = tokens[at]!;
     if (inner.length > 0) found = rowLocks(inner, found);
     if (word !== "FOR" && word !== "LOCK") continue;

@@ -124,6 +124,16 @@ export class MysqlTokens {
     return this.#ahead;
   }
 
+  /** Returns a reader for the same remaining tokens. */
+  copy(): MysqlTokens {
+    const copy = new MysqlTokens(this.#text);
+    copy.#ahead = this.#isAhead ? this.#ahead : undefined;
+    copy.#isAhead = this.#isAhead;
+    copy.#position = this.#position;
+    copy.#isInVersionComment = this.#isInVersionComment;
+    return copy;
+  }
+
   /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string {
     return this.#text.slice(start, end);
@@ -177,6 +187,10 @@ export class MysqlTokens {
       const text = this.#readString(first);
       return this.#token("string", text, gap, start);
     }
+    if (first === "," || first === "(" || first === ")") {
+      this.#position += 1;
+      return this.#token("symbol", first, gap, start);
+    }
     const bits = first === "b" || first === "B" ? this.#match(BITS) : undefined;
     if (bits !== undefined) {
       return this.#token("number", String(BigInt(`0b${bits[1] || "0"}`)), gap, start);
@@ -201,7 +215,7 @@ export class MysqlTokens {
     let value = "";
     for (let from = this.#position + 1;;) {
       special.lastIndex = from;
-      const at = special.exec(this.#text)?.index;
+      const at = special.test(this.#text) ? special.lastIndex - 1 : undefined;
       const next = at === undefined ? undefined : this.#text[at + 1];
       if (at === undefined || (this.#text[at] === "\\" && next === undefined)) {
         throw syntaxFailure("Unterminated string");

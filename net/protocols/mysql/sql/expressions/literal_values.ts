@@ -14,7 +14,7 @@ import {
   TEXT,
   UNKNOWN,
 } from "../../values/types.ts";
-import { toText } from "../literals.ts";
+import { bytesOfBinary, toText } from "../literals.ts";
 import { settingOf } from "../setting_effects.ts";
 import { constant, type Context, type Value } from "./value.ts";
 
@@ -48,17 +48,21 @@ export function stringLiteral(context: Context, binary: string): Value {
   const text = toText(binary);
   // Some clients send binary data in a string literal.
   return text === undefined
-    ? constant(context, Buffer.from(binary, "latin1"), BINARY)
+    ? constant(context, bytesOfBinary(binary), BINARY)
     : constant(context, text, inConnectionCollation(context, TEXT));
 }
 
 /** Applies `collation_connection` to the type of a value that the client supplies. */
-export function inConnectionCollation({ facts }: Context, type: MysqlType): MysqlType {
+export function inConnectionCollation(context: Context, type: MysqlType): MysqlType {
   if (type.kind !== "text") return type;
-  if (settingOf(facts, "collation_connection") !== undefined) return { ...type, collation: "sensitive" };
-  return /_as_ci$/i.test(String(facts.variable("collation_connection")))
-    ? { ...type, order: "accents" }
-    : type;
+  const changes = context.connectionCollation;
+  return changes === null ? type : { ...type, ...changes };
+}
+
+/** See `Context.connectionCollation`. */
+export function connectionCollationOf(facts: Context["facts"]): Context["connectionCollation"] {
+  if (settingOf(facts, "collation_connection") !== undefined) return { collation: "sensitive" };
+  return /_as_ci$/i.test(String(facts.variable("collation_connection"))) ? { order: "accents" } : null;
 }
 
 export function hexLiteral(context: Context, digits: string): Value {

@@ -1,5 +1,6 @@
 import { LIMITS } from "../../../../../core/base/limits.ts";
 import { syntaxFailure, tooLong, unsupported } from "../../failure.ts";
+import { isLiteralPart, LiteralRow } from "./literal_rows.ts";
 import { type MysqlToken, type MysqlTokens, NOTHING_INSIDE } from "../mysql_tokens.ts";
 
 export type Token = MysqlToken;
@@ -23,6 +24,8 @@ export interface Statement {
 const REJECTED_SYMBOLS: ReadonlySet<string> = new Set(["`", "[", "]", ":", "\\", "\0"]);
 /** The number of leading tokens to search for TRIGGER, as in `CREATE DEFINER=a@b TRIGGER`. */
 const HEAD_LENGTH = 8;
+/** The rows of an INSERT keep their tokens until it has this many, because that is faster for a short statement. */
+const KEPT_TOKENS_MAX = 1_000;
 const TAKES_HINTS: ReadonlySet<string> = new Set(["SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
 /**
@@ -40,6 +43,9 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
   let hints = "";
   /** The open blocks and CASE expressions in a trigger body. Semicolons inside them do not end the statement. */
   let blocks: string[] | undefined;
+  let isInValues = false;
+  /** Set inside a row that may become a `LiteralRow`. */
+  let rowSource: MysqlTokens | undefined;
   for (let token = source.next(); token !== undefined; token = source.next()) {
     const { word, kind } = token;
     if (word === ";" && !blocks?.length) break;
@@ -48,12 +54,17 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
     if (++count > LIMITS.requestValuesMax || open.length > LIMITS.parserDepthMax) throw tooLong();
     if (kind === "word") {
       if (tokens.length < HEAD_LENGTH && open.length === 0) rejectRoutine(tokens, word);
+      if (open.length === 0) {
+        isInValues = word === "VALUES" && /^(?:INSERT|REPLACE)$/.test(tokens[0]?.word ?? "");
+      }
       if (TAKES_HINTS.has(word)) hints += source.hintsAfter(token);
       if (blocks !== undefined && open.length === 0) trackBlocks(blocks, word, tokens.at(-1)!.word);
       else if (word === "TRIGGER" && tokens[0]?.word === "CREATE" && tokens.length < HEAD_LENGTH) blocks = [];
     } else if (kind === "symbol") {
       if (word === "(") {
-        const group = { ...token, kind: "group" as const, word: "", inner: [] };
+        const { text, gap, start, end } = token;
+        const group = { kind: "group" as const, text, word: "", gap, start, end, inner: [] };
+        rowSource = isInValues && open.length === 0 && count > KEPT_TOKENS_MAX ? source.copy() : undefined;
         list.push(group);
         open.push({ group, list });
         list = group.inner;
@@ -63,6 +74,10 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
         const closed = open.pop();
         if (closed === undefined) throw syntaxFailure('The statement has an unmatched ")"');
         closed.group.end = token.end;
+        if (rowSource !== undefined && list.every(isLiteralPart)) {
+          tokens[tokens.length - 1] = new LiteralRow(closed.group, rowSource);
+        }
+        rowSource = undefined;
         list = closed.list;
         continue;
       }

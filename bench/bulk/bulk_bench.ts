@@ -1,6 +1,6 @@
 /**
  * Measures the CPU time of bulk work on one node, next to the tool that a user would pick instead. Needs Linux,
- * Node.js and `sqlite3`.
+ * Node.js, `sqlite3` and `mysql`.
  *
  *   deno run -A bench/bulk/bulk_bench.ts [--before PATH] [--after PATH] [--postgres BIN_DIRECTORY]
  *     [--only PATTERN] [--rows 160000] [--seed 1] [--rounds 3]

@@ -6,11 +6,14 @@ import { SeededRandom } from "../../tests/support/seeded_random.ts";
 export const CREATE_TABLE = "CREATE TABLE ticket (id INTEGER PRIMARY KEY, account INTEGER NOT NULL, " +
   "email VARCHAR(200), subject VARCHAR(255), price DOUBLE PRECISION, opened VARCHAR(20), state VARCHAR(20), note TEXT)";
 
+/** mysqldump's statements have about 1 MiB. */
+const ROWS_PER_INSERT = 7_000;
+
 export type Ticket = Record<string, string | number | null>;
 
 export interface BulkData {
   readonly rows: readonly Ticket[];
-  /** The directory with `ticket.csv`, `ticket.ndjson`, `ticket.sql` and `ticket.db`. */
+  /** The directory with `ticket.csv`, `ticket.ndjson`, `ticket.sql`, `ticket.mysql` and `ticket.db`. */
   readonly directory: string;
 }
 
@@ -30,7 +33,7 @@ export function makeRows(count: number, seed: number): Ticket[] {
   }));
 }
 
-/** Writes every file but `ticket.db`. The SQL has the format of sqlite3's `.dump`. */
+/** Writes every file but `ticket.db`. `ticket.sql` has the format of sqlite3's `.dump`, and `ticket.mysql` is like mysqldump's. */
 export function writeFiles({ rows, directory }: BulkData): void {
   const write = (extension: string, lines: readonly string[]): void =>
     Deno.writeTextFileSync(`${directory}/ticket.${extension}`, `${lines.join("\n")}\n`);
@@ -44,5 +47,15 @@ export function writeFiles({ rows, directory }: BulkData): void {
     `${CREATE_TABLE};`,
     ...rows.map((row) => `INSERT INTO ticket VALUES(${literals(row)});`),
     "COMMIT;",
+  ]);
+  const inserts = Map.groupBy(rows, (_, at) => Math.floor(at / ROWS_PER_INSERT)).values()
+    .map((some) => `INSERT INTO ticket VALUES ${some.map((row) => `(${literals(row)})`)};`);
+  write("mysql", [
+    "/*!40101 SET NAMES utf8mb4 */;",
+    "/*!40014 SET UNIQUE_CHECKS=0, FOREIGN_KEY_CHECKS=0, SQL_MODE='NO_AUTO_VALUE_ON_ZERO' */;",
+    `${CREATE_TABLE};`,
+    "LOCK TABLES ticket WRITE;",
+    ...inserts,
+    "UNLOCK TABLES;",
   ]);
 }

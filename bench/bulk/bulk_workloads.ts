@@ -3,8 +3,9 @@ import { strictEqual } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { PERMISSIONS, V8_FLAGS } from "../../net/cli/self_command.ts";
 import type { NodeProcess } from "../../tests/cluster/process_cluster.ts";
+import { startReference } from "../../tests/mysql/differential/servers.ts";
 import { startPostgres } from "../baselines/postgres_cluster.ts";
-import { ServerProcesses } from "../baselines/server_processes.ts";
+import { isOnPath, ServerProcesses } from "../baselines/server_processes.ts";
 import { JobProcess } from "../support/job_process.ts";
 import { type BulkData, CREATE_TABLE } from "./bulk_data.ts";
 
@@ -127,6 +128,28 @@ function inApplication(name: string, driver: string, task: string, rowsPerItem: 
   };
 }
 
+/** Loads the dump with the `mysql` client. MariaDB has its default settings, so it also syncs each commit. */
+function restoring(name: string): Workload {
+  const restore = ({ directory, rows }: Setting, port: number): Work => {
+    const mysql = (sql: string, ...database: string[]): string =>
+      runProgram("mysql", ["--no-defaults", "-h127.0.0.1", `-P${port}`, "-uroot", "-Ne", sql, ...database]);
+    mysql("CREATE DATABASE shop");
+    return {
+      run: () => mysql(`source ${directory}/ticket.mysql`, "shop"),
+      check: () => strictEqual(Number(mysql("SELECT count(*) FROM shop.ticket")), rows.length),
+    };
+  };
+  return {
+    name,
+    prepare: (setting, node) => restore(setting, node.protocolPort),
+    peer: "MariaDB",
+    async preparePeer(setting) {
+      if (!await isOnPath("mariadbd")) return undefined;
+      return restore(setting, await startReference("MariaDB", setting.stack, []));
+    },
+  };
+}
+
 export const WORKLOADS: readonly Workload[] = [
   inApplication("libsql_batch", "libsql", "batches", ROWS_PER_BATCHED_ROW),
   inApplication("blobs", "walraft", "blobs", ROWS_PER_BLOB),
@@ -136,6 +159,7 @@ export const WORKLOADS: readonly Workload[] = [
   loading("csv_new_table", "csv", OTHER_TABLE),
   loading("csv_existing_table", "csv", CREATE_TABLE),
   loading("dump_new_table", "sql", OTHER_TABLE),
+  restoring("mysql_restore"),
   reading("changes", ["changes", "--after", "0", "--json"], '"op":"insert"', [
     ".mode json",
     "SELECT * FROM ticket",

@@ -125,6 +125,7 @@ function forMariadb(sql: string): string {
 export async function startReference(
   product: "MySQL" | "MariaDB",
   stack: AsyncDisposableStack,
+  tuning: readonly string[] = ["--innodb-flush-log-at-trx-commit=0", "--innodb-file-per-table=OFF"],
 ): Promise<number> {
   const directory = await Deno.makeTempDir({ prefix: "walraft_reference_" });
   stack.defer(() => Deno.remove(directory, { recursive: true }));
@@ -144,8 +145,7 @@ export async function startReference(
     `--port=${port}`,
     `--socket=${directory}/socket`,
     "--bind-address=127.0.0.1",
-    "--innodb-flush-log-at-trx-commit=0",
-    "--innodb-file-per-table=OFF",
+    ...tuning,
     "--performance-schema=OFF",
     ...(product === "MySQL" ? ["--mysqlx=OFF", "--skip-log-bin"] : ["--skip-grant-tables"]),
   ];

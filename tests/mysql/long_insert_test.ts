@@ -105,7 +105,7 @@ Deno.test("a long INSERT of literals has the same rows, triggers, warnings and e
 Deno.test("only the literal rows of a long INSERT drop their tokens, and they read the same ones again", () => {
   const rest = `INTO t VALUES ${
     "(1), ".repeat(300)
-  }(-1, 'a'), (a), ((1)), (?), /*!50000 (1 */ , NULL), (DEFAULT)`;
+  }(-1, 'a', 0x00), (a), ((1)), (?), /*!50000 (1 */ , NULL), (DEFAULT)`;
   const [dropped, kept] = ["INSERT", "SELECT"]
     .map((verb) =>
       readStatement(new MysqlTokens(`${verb} ${rest}`), true).tokens.filter(({ kind }) => kind === "group")

@@ -108,6 +108,8 @@ export const REMOVED: readonly Removal[] = [
 /** Results that have changed. Each names the reference that shows the correct one. */
 export const CORRECTED: readonly Correction[] = [
   { changelog: "An index made a MySQL query miss", reference: "MySQL", mysql: /\b(?:name|code)\b/ },
+  { changelog: "compared a date with a computed string", reference: "MySQL", mysql: /\b(?:day|at)\b/ },
+  { changelog: "A hexadecimal literal in a nested", reference: "MySQL", mysql: /CONCAT\(.*(?:0x|x')/ },
   {
     changelog: "Put each table rebuild in one transaction or batch",
     reference: "SQLite",

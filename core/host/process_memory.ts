@@ -3,6 +3,7 @@ import process from "node:process";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { ProcessMemory } from "../executor/executor_memory.ts";
+import { GarbageGauge, type HeapUsage } from "./garbage_gauge.ts";
 
 export function processMemory(): ProcessMemory {
   // A compiled binary and a program that embeds walraft cannot be given V8 flags on the command line.
@@ -29,8 +30,6 @@ const COLLECTIONS = {
   results: { garbageBytes: 16 * 1024 * 1024, spacing: 10 },
   requests: { garbageBytes: 96 * 1024 * 1024, spacing: 2 },
 };
-/** A larger heap of small objects takes too long to collect in one pause on the thread that sends heartbeats. */
-const HEAP_BYTES_MAX = 96 * 1024 * 1024;
 
 /**
  * Returns a function that frees this process's finished results or requests if they have piled up. It is cheap
@@ -38,23 +37,21 @@ const HEAP_BYTES_MAX = 96 * 1024 * 1024;
  */
 export function bufferCollector(kind: keyof typeof COLLECTIONS): () => void {
   const { garbageBytes, spacing } = COLLECTIONS[kind];
+  const gauge = new GarbageGauge(garbageBytes);
   let memory: ProcessMemory | undefined;
-  let liveBytes = 0;
   let nextMs = 0;
   return () => {
     const nowMs = performance.now();
     if (nowMs < nextMs) return;
-    const { largeBytes, smallBytes } = heapUsage();
-    liveBytes = Math.min(liveBytes, largeBytes);
-    if (largeBytes - liveBytes > garbageBytes && smallBytes < HEAP_BYTES_MAX) {
+    if (gauge.isDue(heapUsage())) {
       (memory ??= processMemory()).collectGarbage();
-      liveBytes = heapUsage().largeBytes;
+      gauge.collected(heapUsage());
     }
     nextMs = nowMs + Math.max(10, spacing * (performance.now() - nowMs));
   };
 }
 
-function heapUsage(): { largeBytes: number; smallBytes: number } {
+function heapUsage(): HeapUsage {
   const { external, heapUsed } = Deno.memoryUsage();
   const largeObjectBytes = getHeapSpaceStatistics()
     .filter((space) => space.space_name.endsWith("large_object_space"))

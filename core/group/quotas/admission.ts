@@ -1,8 +1,10 @@
+import { RejectionPacer } from "../../base/async/rejection_pacer.ts";
+import { RecentMap } from "../../base/collections/recent_map.ts";
 import { type ErrorCode, NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import { Backlog, OVERLOAD_MS } from "./backlog.ts";
+import { Backlog, OVERLOAD_MS, TIMEOUT_SHARE } from "./backlog.ts";
 
 /** Backlogs of this size are always admitted, because they are needed to keep executors and the log busy. */
 const COUNT_MIN = { database: 8, node: 16 };
@@ -10,6 +12,12 @@ const COUNT_MIN = { database: 8, node: 16 };
 const SERVED_MIN = 4;
 /** The whole node is overloaded once requests to this many databases time out. */
 const DATABASES_MIN = 8;
+/** In a flood, a database that has no part in it may wait this many times as long as the others. */
+const QUIET_FACTOR = 2;
+/** A database has no part in a flood if its requests have not overlapped for this long. */
+const QUIET_MS = 10_000;
+/** More databases than a port has connections cannot all have several requests at once. */
+const OVERLAPS_MAX = 4_096;
 /** The errors of a request that ran out of time while it waited, as opposed to a slow statement. */
 const WAITING_CODES: ReadonlySet<ErrorCode> = new Set(["timeout", "commit_unknown", "no_quorum"]);
 
@@ -27,18 +35,29 @@ interface TimedRequest {
  * cold node, so nothing is rejected until requests actually fail. See "Overload" in docs/guarantees.md.
  */
 export class Admission {
+  /** Tells how long requests wait before the main thread starts them. */
+  intake: { readonly delayMs: Milliseconds } = { delayMs: 0 };
   readonly #clock: Pick<Clock, "nowMs">;
+  readonly #pacer: RejectionPacer;
+  /** The number of rejections that wait for their turn, by database. */
+  readonly #heldCounts = new Map<string, number>();
+  /** The last time in an overload at which a database had several requests at once. */
+  readonly #overlapsMs = new RecentMap<string, Milliseconds>(OVERLAPS_MAX);
+  #lastOverlapMs: Milliseconds = -Infinity;
   readonly #node = new Backlog();
   /** The databases with requests in progress. Queries and writes wait in different queues. */
   readonly #databases: Record<Kind, Map<string, Backlog>> = { query: new Map(), write: new Map() };
   /** The last timeouts, each on a different database, oldest first. */
   readonly #missesMs = new Map<string, Milliseconds>();
   #connections = { countMax: Infinity, untilMs: -Infinity };
+  /** Until this time, the main thread counts as overloaded, because a request has waited for it too long. */
+  #delayedUntilMs: Milliseconds = -Infinity;
   /** The end of the last overload of any kind. Without one, `rejection` does not need the clock. */
   #overloadedUntilMs: Milliseconds | undefined;
 
-  constructor(clock: Pick<Clock, "nowMs">) {
+  constructor(clock: Pick<Clock, "nowMs" | "after">) {
     this.#clock = clock;
+    this.#pacer = new RejectionPacer(clock);
   }
 
   /** Limits waiting requests to half of the connections, so that they cannot lock out other clients. */
@@ -54,6 +73,10 @@ export class Admission {
 
   /** Returns `queue_full` if the request must not start. */
   rejection(kind: Kind, request: TimedRequest): NodeError | undefined {
+    // The delay omits the time in the kernel's queues and the request's own work, so it need not reach the timeout.
+    if (this.intake.delayMs >= 2 * TIMEOUT_SHARE * request.timeoutMs) {
+      this.#overloadedUntilMs = this.#delayedUntilMs = this.#clock.nowMs() + OVERLOAD_MS;
+    }
     if (this.#overloadedUntilMs === undefined) return undefined;
     const nowMs = this.#clock.nowMs();
     const rejection = this.#rejectionAt(nowMs, kind, request);
@@ -67,18 +90,36 @@ export class Admission {
     kind: Kind,
     { database, timeoutMs }: TimedRequest,
   ): NodeError | undefined {
-    if (this.#node.count < COUNT_MIN.database || database === SETTINGS_DATABASE) return undefined;
+    if (database === SETTINGS_DATABASE) return undefined;
     const own = this.#databases[kind].get(database);
+    const factor = this.#isQuiet(database, nowMs) ? QUIET_FACTOR : 1;
+    if (nowMs < this.#delayedUntilMs && this.intake.delayMs > factor * timeoutMs * TIMEOUT_SHARE) {
+      this.#delayedUntilMs = nowMs + OVERLOAD_MS;
+      return overloaded(kind, "the node", this.#node.count);
+    }
+    if (this.#node.count < COUNT_MIN.database) return undefined;
     if (own !== undefined && own.count >= Math.max(COUNT_MIN.database, own.countMax(timeoutMs, nowMs))) {
       own.prolong(nowMs);
       return overloaded(kind, `database ${database}`, own.count);
     }
-    if (this.#isBehind(Math.max(COUNT_MIN.node, this.#node.countMax(timeoutMs, nowMs)), own)) {
+    if (this.#isBehind(factor * Math.max(COUNT_MIN.node, this.#node.countMax(timeoutMs, nowMs)), own)) {
       this.#node.prolong(nowMs);
-    } else if (nowMs < this.#connections.untilMs && this.#isBehind(this.#connections.countMax, own)) {
+    } else if (
+      nowMs < this.#connections.untilMs && this.#isBehind(factor * this.#connections.countMax, own)
+    ) {
       this.#connections.untilMs = nowMs + OVERLOAD_MS;
     } else return undefined;
     return overloaded(kind, "the node", this.#node.count);
+  }
+
+  /** Whether this database's requests have recently come one at a time, unlike those of others. */
+  #isQuiet(database: string, nowMs: Milliseconds): boolean {
+    const { query, write } = this.#databases;
+    if (query.has(database) || write.has(database) || this.#heldCounts.has(database)) {
+      this.#overlapsMs.set(database, this.#lastOverlapMs = nowMs);
+    }
+    const ownMs = this.#overlapsMs.get(database) ?? -Infinity;
+    return nowMs - this.#lastOverlapMs < OVERLOAD_MS && nowMs - ownMs >= QUIET_MS;
   }
 
   /**
@@ -98,10 +139,23 @@ export class Admission {
     return false;
   }
 
-  /** @throws NodeError `queue_full`, in which case `start` was not called */
+  /** Fails with a `rejection` once it is its turn, and at the latest when the request times out. */
+  async reject({ database, timeoutMs }: TimedRequest, rejection: NodeError): Promise<never> {
+    const turn = this.#pacer.wait(timeoutMs);
+    if (turn === undefined) throw rejection;
+    const counts = this.#heldCounts;
+    counts.set(database, (counts.get(database) ?? 0) + 1);
+    await turn;
+    const count = counts.get(database)! - 1;
+    if (count > 0) counts.set(database, count);
+    else counts.delete(database);
+    throw rejection;
+  }
+
+  /** Rejects with NodeError `queue_full` if `start` was not called. */
   run<T>(kind: Kind, request: TimedRequest, start: () => Promise<T>): Promise<T> {
     const rejection = this.rejection(kind, request);
-    if (rejection !== undefined) throw rejection;
+    if (rejection !== undefined) return this.reject(request, rejection);
     return this.track(kind, request, start());
   }
 

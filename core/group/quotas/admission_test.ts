@@ -1,4 +1,6 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
 import { Admission } from "./admission.ts";
 
@@ -9,7 +11,7 @@ interface Waiting extends PromiseWithResolvers<void> {
 /** A queue behind an `Admission`. Each step takes 10 ms and serves one request. */
 class Server {
   nowMs = 0;
-  readonly admission = new Admission({ nowMs: () => this.nowMs });
+  readonly admission = new Admission({ nowMs: () => this.nowMs, after: () => () => {} });
   queue: Waiting[] = [];
   counts = { served: 0, timedOut: 0, rejected: 0 };
   isBlocked = false;
@@ -90,4 +92,43 @@ Deno.test("a busy database causes no rejections for quiet ones", async () => {
   ok((await server.run(3_000, 10)).rejected > 0);
   server.admission.onConnectionsFull(384);
   for (let i = 0; i < 50; i++) ok(server.send("quiet") && server.send(`quiet-${i}`));
+});
+
+Deno.test("a database that sends one request at a time is served during a flood on hundreds of others", async () => {
+  const server = new Server();
+  await server.run(4_000, 8, 200);
+  for (let i = 0; i < 20; i++) {
+    ok(server.send("quiet"));
+    const { rejected, timedOut } = await server.run(700, 8, 200);
+    deepStrictEqual([rejected > 0, timedOut], [true, 0]);
+  }
+});
+
+Deno.test("requests are rejected while they wait too long for the main thread, even if none is in progress", () => {
+  const clock = new ManualClock();
+  const admission = new Admission(clock);
+  const isRejected = (delayMs: number, timeoutMs = 900): boolean => {
+    admission.intake = { delayMs };
+    return admission.rejection("query", { database: "main", timeoutMs }) !== undefined;
+  };
+  deepStrictEqual([599, 600, 301, 300].map((ms) => isRejected(ms)), [false, true, true, false]);
+  strictEqual(isRejected(600, 30_000), false);
+  clock.advance(2_000);
+  strictEqual(isRejected(599), false);
+});
+
+Deno.test("in a flood, a rejection waits for its turn, but not beyond its timeout", async () => {
+  const clock = new ManualClock();
+  const admission = new Admission(clock);
+  admission.intake = { delayMs: 1_000 };
+  let count = 0;
+  for (let i = 0; i < 1_000; i++) {
+    admission.run("write", { database: "main", timeoutMs: 100 }, () => Promise.resolve())
+      .catch(({ code }) => count += Number(code === "queue_full"));
+  }
+  await setImmediate();
+  strictEqual(count, 128);
+  for (let ms = 0; ms < 100; ms += 10) clock.advance(10);
+  await setImmediate();
+  strictEqual(count, 1_000);
 });

@@ -5,7 +5,7 @@ export const OVERLOAD_MS = 2_000;
 /** The shortest period over which throughput is measured. Results arrive in batches, so less would be noisy. */
 const PERIOD_MS = 500;
 /** The part of its timeout that an admitted request is expected to need. The rest absorbs variation. */
-const TIMEOUT_SHARE = 1 / 3;
+export const TIMEOUT_SHARE = 1 / 3;
 
 /** Counts requests in progress, and measures how many of them can finish within a timeout. */
 export class Backlog {

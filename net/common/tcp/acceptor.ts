@@ -3,9 +3,11 @@ import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
 import { acceptNext } from "./accept_next.ts";
 import { type ByteStream, closeSocket } from "./byte_stream.ts";
-import { addressLimitOf, BorrowedPlaces, type BorrowPlaces, type Placed, Places } from "./places.ts";
+import type { Intake } from "./intake.ts";
+import { BorrowedPlaces, type BorrowPlaces, type Placed } from "./places.ts";
 import type { ReachedLimit } from "./reached_limit.ts";
 import type { TlsDemands } from "./server_tls.ts";
+import { type Slot, type SlotLimits, Slots } from "./slots.ts";
 import { type PortTls, TlsConnection } from "./tls_connection.ts";
 
 /** A protocol's handler for one accepted socket. */
@@ -18,16 +20,17 @@ export interface ServedConnection extends Placed {
   expire(nowMs: Milliseconds): void;
 }
 
-export interface AcceptorOptions extends TlsDemands {
+export interface AcceptorOptions extends TlsDemands, SlotLimits {
   readonly listener: Deno.TcpListener;
   readonly clock: Clock;
-  readonly connectionCountMax: number;
   /** If set, the connection limit is borrowed as needed, and `connectionCountMax` is only reported. */
   readonly borrowPlaces?: BorrowPlaces | undefined;
   /** Undefined if the port is unencrypted. */
   readonly tls?: PortTls | undefined;
+  /** Paces the TLS handshakes. */
+  readonly intake?: Intake | undefined;
   /** @param from the client's address */
-  readonly open: (stream: ByteStream, from: string) => ServedConnection;
+  readonly open: (stream: ByteStream, from: string, slot: Slot) => ServedConnection;
   /**
    * Sends an error to a client that exceeds the connection limit. If this callback is missing, the socket is
    * closed without a response.
@@ -38,10 +41,6 @@ export interface AcceptorOptions extends TlsDemands {
    * returns undefined, the socket is closed without a response.
    */
   readonly rejectUnencrypted?: (stream: ByteStream) => ServedConnection | undefined;
-  /** The part of `connectionCountMax` that keeps the port open while `onFull` takes effect. */
-  readonly spareCount?: number | undefined;
-  /** Called when a new connection finds only spare slots, or none. */
-  readonly onFull?: () => void;
   readonly onAcceptFailed: (error: unknown) => void;
   /** Called each time the deadlines are checked. If set, the checks continue while there are no connections. */
   readonly onTick?: (nowMs: Milliseconds) => void;
@@ -60,15 +59,13 @@ const ACCEPT_RETRY_MS = 100;
 const REJECTED_MAX = 64;
 /** A crowded port accepts this many connections per event loop turn, so that responses can free their slots. */
 const CROWDED_ACCEPTS_MAX = 16;
-/** Without spare slots, this share of the ordinary ones is kept available. */
-const AVAILABLE_SHARE = 1 / 100;
 
 /** Accepts connections, checks all their deadlines with a single timer, and drains them on shutdown. */
 export class Acceptor {
   readonly #options: AcceptorOptions;
   readonly #connections = new Set<ServedConnection>();
   readonly #rejected = new Set<ServedConnection>();
-  readonly #places: Places;
+  readonly #slots: Slots;
   readonly #borrowed: BorrowedPlaces | undefined;
   #listener: Deno.TcpListener | undefined;
   #accepting: Promise<void> | undefined;
@@ -80,8 +77,8 @@ export class Acceptor {
   /** Starts accepting immediately, but never calls `open` before the constructor returns. */
   constructor(options: AcceptorOptions) {
     this.#options = options;
-    this.#places = new Places(options.connectionCountMax);
-    this.#borrowed = options.borrowPlaces && new BorrowedPlaces(this.#places, options.borrowPlaces);
+    this.#slots = new Slots(options);
+    this.#borrowed = options.borrowPlaces && new BorrowedPlaces(this.#slots.places, options.borrowPlaces);
     this.#scheduleTick();
     this.listenOn(options.listener);
   }
@@ -119,7 +116,7 @@ export class Acceptor {
 
   /** The number of open connections, excluding those being rejected. */
   get connectionCount(): number {
-    return this.#places.taken;
+    return this.#connections.size - this.#rejected.size;
   }
 
   /**
@@ -153,16 +150,6 @@ export class Acceptor {
     for (const connection of this.#connections) connection.close();
   }
 
-  /** Whether so few slots are left for this address that its connections should not stay open while idle. */
-  isCrowded(address: string): boolean {
-    const { connectionCountMax, spareCount = 0 } = this.#options;
-    const available = Math.floor(Math.max(spareCount / 2, connectionCountMax * AVAILABLE_SHARE));
-    const countMax = connectionCountMax - available;
-    // The second test avoids parsing the address for every response.
-    return available > 0 && this.#places.taken >= addressLimitOf(countMax) &&
-      this.#places.isFullAt(countMax, address);
-  }
-
   async #acceptAll(listener: Deno.TcpListener): Promise<void> {
     for (let count = 1; this.#listener === listener; count++) {
       let socket: Deno.TcpConn | undefined;
@@ -173,7 +160,7 @@ export class Acceptor {
         else this.#admit(socket);
         // A burst is accepted without yielding, but each error must be sent before its connection is closed.
         if (this.#rejected.size > REJECTED_MAX / 2) await setImmediate();
-        else if (count % CROWDED_ACCEPTS_MAX === 0 && this.isCrowded(socket.remoteAddr.hostname)) {
+        else if (this.#shouldYield(count, socket.remoteAddr.hostname)) {
           // Unlike a timer, `setImmediate` can resume before the new sockets have been polled.
           await setTimeout(1);
         }
@@ -185,6 +172,14 @@ export class Acceptor {
         if (socket === undefined) await this.#pause();
       }
     }
+  }
+
+  /** A full port yields after every connection, so that its request is read before the next one can evict it. */
+  #shouldYield(count: number, address: string): boolean {
+    const slots = this.#slots;
+    if (slots.mayWait || !slots.isCrowded(address)) return false;
+    return count % CROWDED_ACCEPTS_MAX === 0 ||
+      slots.places.isFullAt(this.#options.connectionCountMax - CROWDED_ACCEPTS_MAX, address);
   }
 
   #pause(): Promise<void> {
@@ -212,39 +207,34 @@ export class Acceptor {
     void connection.run().then(() => {
       this.#connections.delete(connection);
       this.#rejected.delete(connection);
-      this.#places.leave(connection);
+      this.#slots.leave(connection);
       this.#signalIfEmpty();
     });
   }
 
   #place(socket: Deno.TcpConn): ServedConnection | undefined {
     const { hostname } = socket.remoteAddr;
-    const { connectionCountMax, spareCount = 0, onFull } = this.#options;
-    if (this.#places.isFullAt(connectionCountMax - spareCount, hostname)) onFull?.();
-    if (!this.#places.makeSpaceFor(hostname)) return this.#reject(socket);
-    const connection = this.#open(socket, this.#options);
-    this.#places.take(connection, hostname);
-    return connection;
+    const open = (slot: Slot) => this.#open(socket, (stream) => this.#options.open(stream, hostname, slot));
+    return this.#slots.admit(hostname, open) ?? this.#reject(socket);
   }
 
-  #open(socket: Deno.TcpConn, options: AcceptorOptions): ServedConnection {
-    const [{ hostname }, { tls, open }] = [socket.remoteAddr, options];
-    return tls === undefined ? open(socket, hostname) : new TlsConnection(socket, hostname, tls, options);
+  #open(socket: Deno.TcpConn, open: (stream: ByteStream) => ServedConnection): ServedConnection {
+    const { tls } = this.#options;
+    return tls === undefined
+      ? open(socket)
+      : new TlsConnection(socket, socket.remoteAddr.hostname, tls, { ...this.#options, open });
   }
 
   #reject(socket: Deno.TcpConn): ServedConnection | undefined {
-    const { refuse, connectionCountMax } = this.#options;
+    const { refuse } = this.#options;
     if (refuse === undefined) return undefined;
     const [oldest] = this.#rejected;
     if (oldest !== undefined && this.#rejected.size >= REJECTED_MAX) {
       this.#rejected.delete(oldest);
       oldest.close();
     }
-    const { taken, countMax } = this.#places;
-    const limit: ReachedLimit = taken < countMax
-      ? { name: "connections_per_address", value: addressLimitOf(connectionCountMax) }
-      : { name: "connections", value: connectionCountMax };
-    const connection = this.#open(socket, { ...this.#options, open: (stream) => refuse(stream, limit) });
+    const limit = this.#slots.reachedLimit;
+    const connection = this.#open(socket, (stream) => refuse(stream, limit));
     this.#rejected.add(connection);
     return connection;
   }

@@ -1,6 +1,9 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 
+/** A client that finds the queue full waits 1, 3, 7 or more seconds before it connects. Deno's default is 511. */
+const BACKLOG = 4_096;
+
 /**
  * Opens a TCP listener synchronously.
  *
@@ -11,7 +14,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
  */
 export function listen(hostname: string, port: number, option: string, reusePort = false): Deno.TcpListener {
   try {
-    return Deno.listen({ hostname, port, reusePort });
+    return Deno.listen({ hostname, port, reusePort, tcpBacklog: BACKLOG });
   } catch (error) {
     throw new NodeError(
       "bad_request",

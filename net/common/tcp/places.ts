@@ -18,8 +18,11 @@ export class Places {
   /** Maps each connection to its source address, in order of arrival. */
   readonly #taken = new Map<Placed, string>();
   readonly #countBySource = new Map<string, number>();
+  readonly #waiting: { readonly size: number };
 
-  constructor(countMax: number) {
+  /** @param waiting the connections that may ask for a slot later */
+  constructor(countMax: number, waiting: { readonly size: number } = { size: 0 }) {
+    this.#waiting = waiting;
     this.countMax = countMax;
   }
 
@@ -29,7 +32,7 @@ export class Places {
 
   /** The smallest limit at which one more connection from any address needs no eviction. */
   get needed(): number {
-    return Math.ceil((this.#taken.size + 1) / SOURCE_SHARE_MAX);
+    return Math.ceil((this.#taken.size + this.#waiting.size + 1) / SOURCE_SHARE_MAX);
   }
 
   /** Whether a limit of `countMax` would leave no free slot for this address. */

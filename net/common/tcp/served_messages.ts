@@ -3,6 +3,7 @@ import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
 import type { ServedConnection } from "./acceptor.ts";
+import type { Intake } from "./intake.ts";
 import { Interruption } from "./interruption.ts";
 import { type MessageStream, SendError } from "./message_stream.ts";
 
@@ -13,6 +14,7 @@ export interface ServedMessagesDeps {
     readonly requests: SharedBudget;
     /** Responses that clients have not read yet. */
     readonly responses: SharedBudget & { refusal(database: string): NodeError | undefined };
+    readonly intake?: Intake | undefined;
   };
   /** Reports an internal error. The client receives no details. */
   onFailure(error: unknown): void;
@@ -96,6 +98,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
 
   async run(): Promise<void> {
     const { stream } = this;
+    this.#deps.memory.intake?.count();
     try {
       stream.mayPause = false;
       if (await this.begin()) {
@@ -111,6 +114,7 @@ export abstract class ServedMessages<T> implements ServedConnection {
 
   async #serveAll(): Promise<void> {
     const { stream } = this;
+    const { intake } = this.#deps.memory;
     let next = stream.next();
     for (;;) {
       const message = await next;
@@ -120,6 +124,9 @@ export abstract class ServedMessages<T> implements ServedConnection {
         return await stream.linger();
       }
       const interruption = this.#interruption = new Interruption(this.#readNext, this.#isInterrupt);
+      // Other requests may be waiting for this client's transaction to end.
+      const turn = this.isInTransaction ? intake?.count() : intake?.enter();
+      if (turn !== undefined) await turn;
       let continues: boolean;
       try {
         continues = await this.serve(message, interruption);

@@ -11,6 +11,10 @@ export interface PortTls {
   readonly allowsClear: boolean;
 }
 
+interface Protocol extends Omit<AcceptorOptions, "open"> {
+  readonly open: (stream: ByteStream, from: string) => ServedConnection;
+}
+
 const HANDSHAKE_MS_MAX = 10_000;
 const BEGIN_BYTES = 4 * 1024;
 /** The first byte of every TLS connection. None of our unencrypted protocols starts with it. */
@@ -21,12 +25,12 @@ export class TlsConnection implements ServedConnection {
   readonly #socket: ByteStream;
   readonly #from: string;
   readonly #tls: PortTls;
-  readonly #protocol: AcceptorOptions;
+  readonly #protocol: Protocol;
   readonly #deadline = new Deadline();
   #opened: ServedConnection | undefined;
   #isClosed = false;
 
-  constructor(socket: ByteStream, from: string, tls: PortTls, protocol: AcceptorOptions) {
+  constructor(socket: ByteStream, from: string, tls: PortTls, protocol: Protocol) {
     this.#socket = socket;
     this.#from = from;
     this.#tls = tls;
@@ -71,6 +75,8 @@ export class TlsConnection implements ServedConnection {
     if (count === null) return undefined;
     const begun = new BegunStream(bytes.subarray(0, count), this.#socket);
     if (bytes[0] === HANDSHAKE_RECORD) {
+      await this.#protocol.intake?.beforeHandshake();
+      if (this.#isClosed) return undefined;
       return open(await this.#tls.server.accept(begun, this.#protocol), this.#from);
     }
     return this.#tls.allowsClear ? open(begun, this.#from) : rejectUnencrypted?.(begun);

@@ -59,6 +59,7 @@ export class DqliteServer implements DqliteConnectionDeps {
       clock: options.clock,
       connectionCountMax: this.#limits.connectionCountMax,
       tls,
+      intake: this.memory.intake,
       asksClient: true,
       open: (socket) => this.#open(socket),
       refuse: (socket, limit) =>

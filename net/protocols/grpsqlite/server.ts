@@ -49,6 +49,7 @@ export class PagesServer {
       clock,
       connectionCountMax: limits.connectionCountMax,
       tls,
+      intake: memory.intake,
       alpn: "h2",
       open: (socket, address) => new GrpcConnection(socket, address, response, memory),
       refuse: (socket, limit) => {

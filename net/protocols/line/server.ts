@@ -55,6 +55,7 @@ export class LineServer {
       clock,
       connectionCountMax: limits.connectionCountMax,
       tls,
+      intake: memory.intake,
       open: (socket) => open(socket, new RequestReader()),
       rejectUnencrypted: (socket) => open(socket, rejecting("bad_request", NEEDS_TLS)),
       refuse: (socket, limit) => {

@@ -2,6 +2,7 @@ import { type BufferLimits, byteBudget, orRaiseMemory } from "../../../core/base
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
+import type { Intake } from "../../common/tcp/intake.ts";
 import { ExpectedRetries } from "./expected_retries.ts";
 import { PendingResponses } from "./pending_responses.ts";
 import { WritingCalls } from "./writing_calls.ts";
@@ -23,9 +24,12 @@ export class ClientMemory {
   readonly responses: PendingResponses;
   readonly calls = new WritingCalls();
   readonly expectedRetries: ExpectedRetries = new ExpectedRetries();
+  /** Undefined if the clients are not on real sockets. */
+  readonly intake: Intake | undefined;
 
   /** @param collect frees garbage. Decoding a request and passing it on leaves several times its size behind. */
-  constructor(limits: BufferLimits = LIMITS, collect?: () => void) {
+  constructor(limits: BufferLimits = LIMITS, collect?: () => void, intake?: Intake) {
+    this.intake = intake;
     this.unauthenticated = new SharedBudget(byteBudget(limits, "strangersBytesMax"));
     this.requests = new SharedBudget(byteBudget(limits, "requestBodiesBytesMax"), (bytes) => {
       if (bytes >= COLLECT_BYTES_MIN) collect?.();

@@ -4,6 +4,8 @@ import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal, Clock } from "../../../../core/base/ports.ts";
 import type { ServedConnection } from "../../../common/tcp/acceptor.ts";
+import type { Slot } from "../../../common/tcp/slots.ts";
+import type { ReachedLimit } from "../../../common/tcp/reached_limit.ts";
 import { ServedSocket } from "../call_socket/served_socket.ts";
 import { type ConnectionIo, ReadExpired } from "./connection_io.ts";
 import { UpgradedIo } from "./upgraded_io.ts";
@@ -52,6 +54,8 @@ export interface HttpConnectionDeps {
    * to another of the node's processes.
    */
   readonly shedsBeforeMs?: Milliseconds;
+  /** Resolves with the response to a request that found no slot, once it is its turn. */
+  refusal(limit: ReachedLimit): Promise<HttpResponse>;
   /** Reports an internal error whose details cannot be sent to the client. */
   onFailure(error: unknown): void;
 }
@@ -70,6 +74,9 @@ const LINGER_BYTES = 256 * 1024;
 const UNWANTED_BODY_MS = 30_000;
 const UNWANTED_BODY_BYTES = 16 * LIMITS.requestBodyBytesMax;
 
+/** The read buffer of a connection that has no slot. It holds a typical request with its token. */
+export const WAITING_BUFFER_BYTES = 2 * 1024;
+
 /** An idle connection keeps its last head only up to this size. */
 const KEPT_HEAD_BYTES_MAX = 2 * 1024;
 
@@ -82,7 +89,7 @@ export class HttpConnection implements ServedConnection {
   readonly io: ConnectionIo;
   readonly #deps: HttpConnectionDeps;
   readonly #openedMs: Milliseconds;
-  readonly #isCrowded: () => boolean;
+  readonly #slot: Slot;
   #isDraining = false;
   #isUpgraded = false;
   #isAdmitted = false;
@@ -93,9 +100,8 @@ export class HttpConnection implements ServedConnection {
     this.#isAdmitted = true;
   };
 
-  /** @param isCrowded whether to close after a response, because other clients need the slot */
-  constructor(io: ConnectionIo, deps: HttpConnectionDeps, isCrowded: () => boolean = () => false) {
-    this.#isCrowded = isCrowded;
+  constructor(io: ConnectionIo, deps: HttpConnectionDeps, slot: Slot) {
+    this.#slot = slot;
     this.io = io;
     this.#deps = deps;
     this.#openedMs = deps.clock.nowMs();
@@ -106,6 +112,7 @@ export class HttpConnection implements ServedConnection {
     const { metrics } = this.#deps;
     metrics.connections++;
     metrics.connectionsOpened++;
+    metrics.memory.intake?.count();
     try {
       while (await this.#serveOne() && !this.#isDraining);
     } catch {
@@ -148,16 +155,28 @@ export class HttpConnection implements ServedConnection {
     let head: RequestHead | undefined;
     try {
       if (io.end - io.start === 1 && io.bytes[io.start] === CR) await this.#fillHead();
-      head = this.#takeHead() ?? await this.#readHead();
+      head = this.#takeHead();
+      // The rest of the head may need a larger buffer.
+      const limit = head === undefined ? this.#slot.take() : undefined;
+      if (limit !== undefined) return await this.#refuseUnread(limit);
+      head ??= await this.#readHead();
     } catch (error) {
       return await this.#reject(error);
     }
     if (head === undefined) return false;
     const request = this.#openRequest(head);
     io.enter("handling", Infinity);
-    const result = this.#handle(request);
+    // A health check needs no slot and does not wait, so that a flood cannot make the node look dead.
+    const isProbe = request.isBodyRead && (head.path === "/readyz" || head.path === "/livez");
+    const limit = isProbe ? undefined : this.#slot.take();
+    const { intake } = this.#deps.metrics.memory;
+    const turn = isProbe || limit !== undefined ? intake?.count() : intake?.enter();
+    if (turn !== undefined) await turn;
+    const result = limit === undefined ? this.#handle(request) : this.#deps.refusal(limit);
     // Start reading the next request now, in order to detect a client disconnect.
-    if (request.isBodyRead && (result instanceof Promise || isStream(result.body))) io.readAhead();
+    if (request.isBodyRead && limit === undefined && (result instanceof Promise || isStream(result.body))) {
+      io.readAhead();
+    }
     // Even a finished response waits for the other requests that arrived in this turn. Alternating between
     // queries and socket writes would cost more CPU time than doing each together.
     const response = await result;
@@ -169,13 +188,21 @@ export class HttpConnection implements ServedConnection {
     if (response.status === 101) return await this.#serveCalls(request, response);
     const endsStream = head.version === "1.0" && isStream(response.body) &&
       response.body.length === undefined;
-    const isShed = this.#isShed() || this.#isCrowded();
+    const mayWait = io.bytes.length <= WAITING_BUFFER_BYTES && !isStream(response.body);
+    const isShed = this.#isShed() || !this.#slot.afterResponse(mayWait);
     const closes = head.wantsClose || endsStream || isShed || this.#isDraining || !request.isBodyRead;
     const facts = { version: head.version, isHead: head.method === "HEAD", closes, date: this.#deps.date };
     await this.#send(response, facts, chargedDatabase(request));
     this.io.onEnded = undefined;
+    if (this.#slot.isHeld) io.enlarge();
     if (!closes) return true;
     if (!request.isBodyRead) await this.io.linger(UNWANTED_BODY_MS, UNWANTED_BODY_BYTES);
+    return false;
+  }
+
+  async #refuseUnread(limit: ReachedLimit): Promise<false> {
+    this.io.enter("handling", Infinity);
+    await this.#sendRejection(await this.#deps.refusal(limit));
     return false;
   }
 

@@ -24,7 +24,8 @@ export class ConnectionIo {
   readonly #stream: ByteStream;
   readonly #bufferBytesMax: number;
   readonly #writeMsMax: Milliseconds;
-  #bytes = new Uint8Array(INITIAL_BUFFER_BYTES);
+  #bytes: Uint8Array;
+  #bufferBytesMin = 0;
   #reading: Promise<void> | undefined;
   #interrupt: ((reason: Error) => void) | undefined;
   #isClosed = false;
@@ -41,7 +42,13 @@ export class ConnectionIo {
   /** Called once when `hasEnded` becomes true. */
   onEnded: (() => void) | undefined;
 
-  constructor(stream: ByteStream, bufferBytesMax: number, writeMsMax: Milliseconds) {
+  constructor(
+    stream: ByteStream,
+    bufferBytesMax: number,
+    writeMsMax: Milliseconds,
+    bufferBytes = INITIAL_BUFFER_BYTES,
+  ) {
+    this.#bytes = new Uint8Array(bufferBytes);
     this.#stream = stream;
     this.#bufferBytesMax = bufferBytesMax;
     this.#writeMsMax = writeMsMax;
@@ -96,10 +103,15 @@ export class ConnectionIo {
     return this.#phase === "idle" ? this.#reading : this.#interruptible(this.#reading);
   }
 
+  /** Gives a connection that began with a small buffer the usual one, from its next read on. */
+  enlarge(): void {
+    this.#bufferBytesMin = INITIAL_BUFFER_BYTES;
+  }
+
   /** Starts a read in order to detect a client disconnect. Existing views of the buffer stay valid. */
   readAhead(): void {
     if (this.hasEnded || this.#isDiscarding || this.#reading !== undefined) return;
-    if (this.end === this.#bytes.length) {
+    if (this.end === this.#bytes.length || this.#bytes.length < this.#bufferBytesMin) {
       // The current request may still use the consumed bytes, so they cannot be overwritten.
       this.#bytes = this.#bytes.slice();
       this.#makeSpace();
@@ -220,8 +232,10 @@ export class ConnectionIo {
       this.end -= this.start;
       this.start = 0;
     }
-    if (this.end < this.#bytes.length) return;
-    const grown = new Uint8Array(Math.min(this.#bytes.length * 2, this.#bufferBytesMax));
+    if (this.end < this.#bytes.length && this.#bytes.length >= this.#bufferBytesMin) return;
+    const grown = new Uint8Array(
+      Math.max(Math.min(this.#bytes.length * 2, this.#bufferBytesMax), this.#bufferBytesMin),
+    );
     grown.set(this.#bytes.subarray(0, this.end));
     this.#bytes = grown;
   }

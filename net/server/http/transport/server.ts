@@ -1,3 +1,4 @@
+import { RejectionPacer } from "../../../../core/base/async/rejection_pacer.ts";
 import { NodeError, stackOf } from "../../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
@@ -8,10 +9,16 @@ import { listen, listenForSharing } from "../../../common/tcp/listen.ts";
 import type { BorrowPlaces } from "../../../common/tcp/places.ts";
 import { type ReachedLimit, tooManyConnections } from "../../../common/tcp/reached_limit.ts";
 import type { PortTls } from "../../../common/tcp/tls_connection.ts";
-import { type ConnectionLimits, HttpConnection, type HttpConnectionDeps, LINGER_MS } from "./connection.ts";
+import {
+  type ConnectionLimits,
+  HttpConnection,
+  type HttpConnectionDeps,
+  LINGER_MS,
+  WAITING_BUFFER_BYTES,
+} from "./connection.ts";
 import { ConnectionIo } from "./connection_io.ts";
 import { errorResponse } from "../error_response.ts";
-import type { HttpHandler } from "../http_message.ts";
+import type { HttpHandler, HttpResponse } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
@@ -19,6 +26,7 @@ export interface HttpServerLimits extends ConnectionLimits {
   readonly connectionCountMax: number;
   /** See `AcceptorOptions`. */
   readonly spareCount?: number;
+  readonly waitingCountMax?: number;
 }
 
 export interface HttpServerOptions {
@@ -49,6 +57,9 @@ const DEFAULT_LIMITS: HttpServerLimits = {
   connectionCountMax: LIMITS.connectionCountMax,
 };
 
+/** A request that finds no slot is not parsed, so its timeout is unknown. */
+const REFUSAL_WAIT_MS_MAX = 1_000;
+
 /** An HTTP/1.1 server that limits how much time and memory each client can consume. */
 export class HttpServer implements HttpConnectionDeps {
   readonly handler: HttpHandler;
@@ -58,6 +69,7 @@ export class HttpServer implements HttpConnectionDeps {
   readonly #events: EventSink | undefined;
   readonly #address: Deno.NetAddr;
   readonly #acceptor: Acceptor;
+  readonly #refusals: RejectionPacer;
   readonly #listen: (hostname: string, port: number) => Deno.TcpListener;
   /** See `HttpConnectionDeps`. */
   shedsBeforeMs: Milliseconds = -Infinity;
@@ -76,6 +88,7 @@ export class HttpServer implements HttpConnectionDeps {
     this.metrics = options.metrics;
     this.limits = { ...DEFAULT_LIMITS, ...options.limits };
     this.#events = options.events;
+    this.#refusals = new RejectionPacer(options.clock);
     const { hostname, port, sharing } = options;
     this.#listen = sharing?.joins === false
       ? (hostname, port) => listenForSharing(hostname, port, "--http")
@@ -89,11 +102,13 @@ export class HttpServer implements HttpConnectionDeps {
       connectionCountMax: this.limits.connectionCountMax,
       borrowPlaces: sharing?.borrowPlaces,
       tls: options.tls,
-      open: (stream, from) =>
-        new HttpConnection(this.#io(stream), this, () => this.#acceptor.isCrowded(from)),
-      refuse: (stream, limit) => this.#rejectOneTooMany(stream, limit),
+      intake: this.metrics.memory.intake,
+      open: (stream, _from, slot) =>
+        new HttpConnection(this.#io(stream, slot.isHeld ? undefined : WAITING_BUFFER_BYTES), this, slot),
+      refuse: (stream, limit) => this.#rejected(stream, this.#oneTooMany(limit)),
       rejectUnencrypted: (stream) => this.#rejected(stream, needsTls()),
       spareCount: this.limits.spareCount,
+      waitingCountMax: this.limits.waitingCountMax,
       onFull: () => this.onFull?.(),
       onAcceptFailed: (error) => this.#events?.event("http_accept_failed", { error: String(error) }),
     });
@@ -152,14 +167,19 @@ export class HttpServer implements HttpConnectionDeps {
     this.#events?.event("http_request_failed", { error: stackOf(error) });
   }
 
-  #io(stream: ByteStream): ConnectionIo {
-    return new ConnectionIo(stream, this.limits.headBytesMax, this.limits.writeMsMax);
+  async refusal(limit: ReachedLimit): Promise<HttpResponse> {
+    await this.#refusals.wait(REFUSAL_WAIT_MS_MAX);
+    await this.metrics.memory.intake?.beforeRefusal();
+    return errorResponse(this.#oneTooMany(limit), "json");
   }
 
-  #rejectOneTooMany(stream: ByteStream, limit: ReachedLimit): ServedConnection {
+  #io(stream: ByteStream, bufferBytes?: number): ConnectionIo {
+    return new ConnectionIo(stream, this.limits.headBytesMax, this.limits.writeMsMax, bufferBytes);
+  }
+
+  #oneTooMany(limit: ReachedLimit): NodeError {
     this.metrics.connectionsRejected++;
-    const { isLowered } = this.metrics.memory.requests;
-    return this.#rejected(stream, tooManyConnections(limit, this.limits.connectionCountMax, isLowered));
+    return tooManyConnections(limit, this.limits.connectionCountMax, this.metrics.memory.requests.isLowered);
   }
 
   /** Returns a connection that only sends `error`. */

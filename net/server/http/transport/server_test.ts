@@ -680,6 +680,45 @@ Deno.test("clients that keep their connections do not lock out others", () =>
     { connectionCountMax: 12, spareCount: 4 },
   ));
 
+Deno.test("at the limit, no connection is closed, established ones keep their slots, and health checks need none", () =>
+  withServer(
+    async ({ connect, metrics }) => {
+      const request = GET.replace("/livez", "/v1/databases");
+      const ask = async (client: Awaited<ReturnType<typeof connect>>, text = request) => {
+        await client.send(text);
+        const response = await client.response();
+        assert.notEqual(response.headers.get("connection"), "close");
+        return response.status === 200 ? "ok" : errorOf(response).code;
+      };
+      const silent = await connect();
+      const clients = [await connect(), await connect(), await connect(), await connect()];
+      const results = [];
+      for (const client of [...clients, ...clients]) results.push(await ask(client));
+      assert.deepEqual(results, [0, 1].flatMap(() => ["ok", "ok", "ok", "too_many_connections"]));
+      assert.equal(await ask(await connect(), GET), "ok");
+      clients[0]!.close();
+      await until(() => metrics.connections === 5, "a slot to be free");
+      assert.deepEqual([await ask(silent), await ask(clients[3]!)], ["ok", "too_many_connections"]);
+    },
+    undefined,
+    { connectionCountMax: 4, waitingCountMax: 8 },
+  ));
+
+Deno.test("on a crowded port, newcomers take turns without reconnecting", () =>
+  withServer(
+    async ({ connect, metrics }) => {
+      const clients: Awaited<ReturnType<typeof connect>>[] = [];
+      for (let count = 0; count < 40; count++) {
+        const client = clients[count % 20] ??= await connect();
+        await client.send(GET.replace("/livez", "/v1/databases"));
+        assert.equal((await client.response()).status, 200);
+      }
+      assert.deepEqual([metrics.connectionsOpened, metrics.connectionsRejected], [20, 0]);
+    },
+    undefined,
+    { connectionCountMax: 12, spareCount: 4, waitingCountMax: 20 },
+  ));
+
 Deno.test("an upload may pause for its whole timeout", () =>
   withServer(async ({ connect, clock }) => {
     const client = await connect();

@@ -1,0 +1,121 @@
+import { setImmediate, setTimeout } from "node:timers/promises";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import { LIMITS } from "../../../core/base/limits.ts";
+
+/** The ways to let the event loop run. */
+export interface EventLoop {
+  nowMs(): Milliseconds;
+  /** Resolves at the end of the current turn. */
+  endOfTurn(): Promise<void>;
+  /** Resolves once a turn has completed the operations that are ready, or as many as it can. */
+  completions(): Promise<void>;
+  /** Resolves after a short pause. Deno rarely asks the kernel for ready sockets unless it is idle. */
+  pause(): Promise<void>;
+}
+
+/**
+ * Deno completes about 128 operations per turn. If more are ready, some wait for seconds, and those can be the Raft log's
+ * sync or a message from a peer. Nothing reports that, so the runtime gets to catch up after this many requests.
+ */
+const UNCHECKED_MAX = 256;
+/** Responses take part of a full turn too, so only a turn with this few requests shows that the runtime has caught up. */
+const CALM_TURN = 8;
+/** This many turns read one request from every connection. The limit keeps exempt requests from starving the others. */
+const CATCH_UP_TURNS_MAX = 64;
+/** Waiting requests are started in groups of this size, with a look at the clock in between. */
+const GROUP = 32;
+/** A TLS handshake takes as long as this many requests. */
+const HANDSHAKE_COST = 8;
+/** In a flood, requests are started for this long before admitted work gets its turn. */
+const BUSY_MS = 10;
+
+const DENO_LOOP: EventLoop = {
+  nowMs: () => performance.now(),
+  endOfTurn: setImmediate,
+  // This is the cheapest operation that completes in the same queue as file and socket operations.
+  completions: () => crypto.subtle.digest("SHA-256", new Uint8Array()).then(() => setImmediate()),
+  pause: () => setTimeout(2),
+};
+
+interface Waiting {
+  readonly sinceMs: Milliseconds;
+  readonly start: () => void;
+}
+
+/**
+ * Keeps a flood of requests from starving the process's other I/O. A connection whose request waits here reads nothing,
+ * so TCP slows its client down. At most one request of each connection waits.
+ */
+export class Intake {
+  readonly #loop: EventLoop;
+  /** Oldest first. */
+  readonly #waiting: Waiting[] = [];
+  readonly #refusals: (() => void)[] = [];
+  readonly #handshakes: (() => void)[] = [];
+  /** The requests that have arrived since the runtime last caught up, or in this turn while it does. */
+  #arrivedCount = 0;
+  #isFlooded = false;
+  /** How long the requests that are starting now have waited. */
+  delayMs: Milliseconds = 0;
+
+  constructor(loop: EventLoop = DENO_LOOP) {
+    this.#loop = loop;
+  }
+
+  /** Call for a new connection, and for a request that must not wait. */
+  count(): void {
+    if (++this.#arrivedCount > UNCHECKED_MAX && !this.#isFlooded) void this.#serveFlood();
+  }
+
+  /** Call before starting a request that has been read. Returns a promise if it must wait for a later turn. */
+  enter(): Promise<void> | undefined {
+    this.count();
+    if (!this.#isFlooded) return undefined;
+    return new Promise((start) => this.#waiting.push({ sinceMs: this.#loop.nowMs(), start }));
+  }
+
+  /** Returns a promise if a refusal must wait, because its client's next request would add to the flood. */
+  beforeRefusal(): Promise<void> | undefined {
+    return this.#isFlooded ? new Promise((send) => this.#refusals.push(send)) : undefined;
+  }
+
+  /** Returns a promise if a TLS handshake must wait. The newest goes first, since it may be a health check. */
+  beforeHandshake(): Promise<void> | undefined {
+    this.#arrivedCount += HANDSHAKE_COST;
+    this.count();
+    if (!this.#isFlooded) return undefined;
+    if (this.#handshakes.length >= LIMITS.connectionCountMax) this.#handshakes.shift()!();
+    return new Promise((start) => this.#handshakes.push(start));
+  }
+
+  async #serveFlood(): Promise<void> {
+    this.#isFlooded = true;
+    for (;;) {
+      await this.#catchUp();
+      for (const send of this.#refusals.splice(0, 2 * GROUP)) send();
+      for (const start of this.#handshakes.splice(-GROUP / HANDSHAKE_COST)) start();
+      await this.#startSome();
+      if (this.#waiting.length + this.#refusals.length + this.#handshakes.length === 0) break;
+      await this.#loop.pause();
+    }
+    [this.#isFlooded, this.#arrivedCount, this.delayMs] = [false, 0, 0];
+  }
+
+  /** No waiting client can add a request, so the runtime soon completes everything that is ready. */
+  async #catchUp(): Promise<void> {
+    for (let turn = 0; turn < CATCH_UP_TURNS_MAX; turn++) {
+      this.#arrivedCount = 0;
+      await this.#loop.completions();
+      if (this.#arrivedCount <= CALM_TURN) return;
+    }
+  }
+
+  async #startSome(): Promise<void> {
+    const endMs = this.#loop.nowMs() + BUSY_MS;
+    while (this.#waiting.length > 0 && this.#loop.nowMs() < endMs) {
+      this.delayMs = this.#loop.nowMs() - this.#waiting[0]!.sinceMs;
+      for (const { start } of this.#waiting.splice(0, GROUP)) start();
+      await this.#loop.endOfTurn();
+    }
+  }
+}

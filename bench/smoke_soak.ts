@@ -155,6 +155,11 @@ smokeTest("overload_bench: queries succeed next to a busy process, and executors
   ok(executorsStarted > 0 && Number.isFinite(cpuMsPerQuery));
 });
 
+smokeTest("flood_bench: requests succeed, and every acknowledged write is stored", async () => {
+  const args = ["--runs", "1", "--tenants", "3", "--seconds", "1", "--factor", "1", "--timeout-ms", "30000"];
+  match(await outputOf("flood/flood_bench.ts", args), /\| ok \d+/);
+});
+
 smokeTest("idle_database_bench: an idle database costs less than 2 KB", async () => {
   const output = await outputOf("standalone/idle_database_bench.ts", ["5000"], ["--v8-flags=--expose-gc"]);
   const bytes = Number(/^(\d+) bytes/.exec(output)?.[1]);

@@ -71,6 +71,7 @@ Deno.test("Intake starts four TLS handshakes per batch in a flood, newest first"
   const waited: number[] = [];
   for (let i = 0; i < 38; i++) intake.beforeHandshake()?.then(() => waited.push(i));
   await turn();
+  await turn();
   deepStrictEqual(waited, [34, 35, 36, 37]);
   while (state().isWatching) await turn();
   strictEqual(waited.length, 10);

@@ -7,9 +7,6 @@ import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { formatName, formatRow } from "../diff/diff_text.ts";
 
-/** Reading every row is faster in larger batches. Many more would not fit in a response. */
-const INITIAL_LIMIT = 4_000;
-
 export const CHANGES = clientCommand({
   name: "changes",
   summary: "print or follow inserted, updated and deleted rows",
@@ -67,7 +64,6 @@ the given index. The position for the next run is printed to standard error.`,
       until,
       tables,
       follow,
-      limit: after === "0" ? INITIAL_LIMIT : undefined,
       integers: "bigint",
       signal,
     });

@@ -126,6 +126,7 @@ Deno.test("only inserts of constants are merged, and not next to a statement tha
   for (const sql of ["PRAGMA defer_foreign_keys = 0", logging("1", "TEMP")]) {
     strictEqual(await sentCount(requestsOf([sql, ...run("1")])), 21, sql);
   }
+  strictEqual(await sentCount(requestsOf(run("1").with(10, "INSERT INTO u VALUES(1)"))), 20);
   strictEqual(await sentCount([{ sql: "SELECT 1", foreignKeys: "off" }, ...requestsOf(run("1"))]), 21);
   strictEqual(await sentCount(requestsOf(run("1")).map((each) => ({ ...each, params: [1] }))), 20);
 });

@@ -58,11 +58,14 @@ const STARTS = [
   "replace into t (id, a) values ",
 ];
 
+/** Consecutive seeds pair every table with every extra statement. */
 function randomScript(random: SeededRandom): string[] {
   const script = ["CREATE TABLE log (x)", "CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT)"];
-  script.push(`CREATE TABLE t ${random.pick(TABLES)}`);
+  script.push(`CREATE TABLE t ${TABLES[random.seed % TABLES.length]}`);
   for (let run = 0, id = random.integer(0, 60); run < 2; run++) {
-    script.push(random.pick(EXTRAS));
+    script.push(
+      run === 0 ? EXTRAS[Math.floor(random.seed / TABLES.length) % EXTRAS.length]! : random.pick(EXTRAS),
+    );
     const start = random.pick(STARTS);
     for (let count = random.integer(15, 30); count > 0; count--) {
       if (!random.chance(0.02)) id++;
@@ -98,7 +101,7 @@ async function load(db: Database, script: readonly string[], isPlain: boolean): 
 
 Deno.test("merged inserts have the effects, counters and errors of separate ones", () =>
   ClientCluster.with(1, "CREATE TABLE unused (a)", async ({ client }) => {
-    for (let seed = 1; seed <= 80; seed++) {
+    for (let seed = 1; seed <= 96; seed++) {
       const script = randomScript(new SeededRandom(seed));
       const merged = await load(client.database(`merged${seed}`), script, false);
       deepStrictEqual(merged, await load(client.database(`plain${seed}`), script, true), `seed ${seed}`);

@@ -3,22 +3,24 @@ import { ok } from "node:assert/strict";
 import config from "../../deno.json" with { type: "json" };
 import { lacksFuse } from "../mount/mount_process.ts";
 import { freePorts } from "../support/free_ports.ts";
+import { manualSection } from "../support/manual_section.ts";
 import { NewUser } from "./new_user.ts";
 import { sharedPackage } from "./shared_builds.ts";
+
+const read = (path: string): string => Deno.readTextFileSync(new URL(`../../${path}`, import.meta.url));
 
 /**
  * Converts a page's code blocks to shell commands, in order. An `sh` block is used as is. A `ts` or `js` block
  * becomes a command that saves the code to a file. The block's first line gives the file name.
  */
-async function commandsOf(path: string): Promise<string[]> {
-  const page = await Deno.readTextFile(new URL(`../../${path}`, import.meta.url));
+function commandsOf(page: string): string[] {
   return [...page.matchAll(/^```(sh|ts|js)\n(.*?)^```/gms)].map(([, language, text = ""]) =>
     language === "sh" ? text : `cat > ${/^\/\/ (\S+)/.exec(text)?.[1]} <<'END'\n${text}END\n`
   );
 }
 
 Deno.test(
-  "the examples in getting-started.md, testing.md and README.md work",
+  "the examples for getting started and testing, and those in README.md, work",
   { ignore: await lacksFuse() },
   async () => {
     await using user = await NewUser.create();
@@ -41,11 +43,11 @@ Deno.test(
 
     // The README's examples need the tutorial's cluster. Run them just before the tutorial's last block,
     // which stops the cluster.
-    const tutorial = await commandsOf("docs/getting-started.md");
-    const readme = await commandsOf("README.md");
+    const tutorial = commandsOf(read("docs/getting-started.md"));
+    const readme = commandsOf(read("README.md"));
     ok(readme.length > 0, "the README has no examples");
     const testing = [
-      ...await commandsOf("docs/testing.md"),
+      ...commandsOf(manualSection("typescript.md", "Testing an application")),
       `'${Deno.execPath()}' test -A --no-check local.test.mjs`,
     ];
     // An adapter finds its ORM only if the project has a copy of the package, not a link to it.

@@ -12,12 +12,12 @@ import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { connect } from "../../net/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
+import { manualSection } from "../support/manual_section.ts";
 import { runCommand } from "../support/run_command.ts";
 import { sharedPackage } from "./shared_builds.ts";
 
 const CLIENT_PAGE = new URL("../../docs/typescript.md", import.meta.url);
 const PROCEDURES_PAGE = new URL("../../docs/procedures.md", import.meta.url);
-const ORMS_PAGE = new URL("../../docs/orms.md", import.meta.url);
 const EXAMPLE_URL = "http://127.0.0.1:4001";
 
 /** Covers the client features that the manual's first example does not use. */
@@ -169,9 +169,11 @@ Deno.test({
           const spec = project.imports[name].slice("npm:".length);
           await run("npm", ["install", "--ignore-scripts", "--no-audit", "--no-fund", spec], directory);
         }
-        const blocks = [...(await Deno.readTextFile(ORMS_PAGE)).matchAll(/^```ts\n(.*?)^```/gms)];
+        const section = manualSection("typescript.md", "Kysely and Drizzle");
+        const [kysely, drizzle, job] = [...section.matchAll(/^```ts\n(.*?)^```/gms)].map(([, text]) => text!);
         const more = 'import "walraft/drizzle/migrator";\n// @ts-expect-error no such column\nrow?.missing;';
-        for (const [i, [, text = ""]] of blocks.entries()) {
+        // The recipe for a job continues the Drizzle example.
+        for (const [i, text] of [kysely!, drizzle! + job].entries()) {
           await Deno.writeTextFile(`${directory}/orm${i}.ts`, text.replace(EXAMPLE_URL, url) + more);
         }
         const options =
@@ -179,6 +181,13 @@ Deno.test({
         await run(Deno.execPath(), [...TSC, ...options.split(" ")], directory);
         assert.equal(await run("node", ["orm0.js"], directory), "100\n");
         assert.equal(await run("node", ["orm1.js"], directory), "50\n");
+        const { jobs } = connect(url, { database: "bank" });
+        assert.deepEqual((await jobs.list()).map(({ name }) => name), ["mail.welcome"]);
+        for await (const job of jobs("mail.welcome")) {
+          assert.deepEqual(job.data, { account: "travel" });
+          await job.done();
+          break;
+        }
       });
 
       await test.step("a Deno program embeds a node and exits after close()", async () => {

@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
 import { sharedCluster } from "../cluster/shared_cluster.ts";
+import { manualSection } from "../support/manual_section.ts";
 import { runCommand } from "../support/run_command.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const PAGE = Deno.readTextFileSync(`${ROOT}docs/typed-queries.md`);
+const PAGE = manualSection("typescript.md", "Typed queries");
 const blocks = (language: string) =>
   [...PAGE.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, text]) => text).join(
     "\n",

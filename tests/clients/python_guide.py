@@ -1,4 +1,4 @@
-"""Continues the program of docs/python.md."""
+"""Continues the Python program of docs/libsql.md."""
 import datetime
 import signal
 

@@ -1,4 +1,4 @@
-/** Runs the examples of `docs/python.md` on three nodes with TLS and tokens, followed by `python_guide.py`. */
+/** Runs the Python examples of `docs/libsql.md` on three nodes with TLS and tokens, followed by `python_guide.py`. */
 import { equal } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { walraft } from "../cluster/run_walraft.ts";
@@ -43,7 +43,7 @@ Deno.test({
     });
     equal((await walraft(["certs", certs, body.id])).code, 0);
 
-    const blocks = [...read("../../docs/python.md").matchAll(/^```python\n(.*?)^```/gms)].map(([, code]) =>
+    const blocks = [...read("../../docs/libsql.md").matchAll(/^```python\n(.*?)^```/gms)].map(([, code]) =>
       code!.replace("http://127.0.0.1:4001", follower.url).replace("127.0.0.1:9001", follower.protocolAddress)
         .replaceAll('"cert/', `"${certs}/${body.id}/`)
     );

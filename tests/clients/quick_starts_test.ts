@@ -1,4 +1,4 @@
-/** Runs the examples of `docs/go.md`, and Python's `libsql` package, against a node that requires a token. */
+/** Runs the Go examples of `docs/libsql.md`, and Python's `libsql` package, against a node that requires a token. */
 import { equal, rejects } from "node:assert/strict";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { hasProgram, installPython, run } from "./foreign_programs.ts";
@@ -69,10 +69,10 @@ interface QuickStart {
   readonly runWithToken: (...command: string[]) => Promise<string>;
 }
 
-/** Reads a page's code blocks, and points them to a database that is named after the language. */
+/** Reads a language's code blocks, and points them to a database that is named after the language. */
 async function readQuickStart(cluster: ProcessCluster, language: string): Promise<QuickStart> {
   const node = cluster.nodes[0]!;
-  const page = await Deno.readTextFile(new URL(`../../docs/${language}.md`, import.meta.url));
+  const page = await Deno.readTextFile(new URL("../../docs/libsql.md", import.meta.url));
   const blocks = [...page.matchAll(/^```(\w+)\n(.*?)^```/gms)]
     .filter(([, name]) => name === language)
     .map(([, , code]) => code!.replace(":4001/", `:${node.httpPort}/`).replace("/bank/", `/${language}/`));

@@ -1,8 +1,9 @@
 import { deepStrictEqual, equal, match } from "node:assert/strict";
 import { sql } from "../../net/client/values/sql_tag.ts";
 import { ClientCluster } from "../support/client_cluster.ts";
+import { manualSection } from "../support/manual_section.ts";
 
-const PAGE = Deno.readTextFileSync(new URL("../../docs/recipes.md", import.meta.url));
+const PAGE = manualSection("sqlite.md", "Recipes");
 
 Deno.test("the SQL recipes give the results in their comments", () =>
   ClientCluster.with(1, "SELECT 1", async ({ client, db }) => {

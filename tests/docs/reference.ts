@@ -1,6 +1,5 @@
 /** Generates `docs/reference/` from the code. Run it with `deno task docs`; `reference_test.ts` fails when the pages are stale. */
 import { ok } from "node:assert/strict";
-import { z } from "zod";
 import { ERROR_CODES, type ErrorCode } from "../../core/base/errors.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { EVENT_GROUPS } from "../../core/base/monitoring/log_events.ts";
@@ -9,7 +8,6 @@ import { COMMANDS } from "../../net/cli/commands.ts";
 import { formatDuration, formatSize } from "../../net/options/amount.ts";
 import { HTTP_STATUS, retryAdviceOf } from "../../net/common/error_body.ts";
 import { ROUTES } from "../../net/server/api/routes.ts";
-import { QUERY_SCHEMAS, REQUEST_SCHEMAS } from "../../net/server/api/schemas.ts";
 import { temporaryDirectory } from "../archive/restore_command.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { runCommand } from "../support/run_command.ts";
@@ -55,6 +53,7 @@ async function commandsPage(): Promise<string> {
     code(name)
   );
   const parts = [
+    "This page lists each command's options. `walraft COMMAND --help` adds notes and examples.",
     table(["Task", "Commands"], [...overview.matchAll(COMMAND_GROUP)].map(linkedGroup)),
     block(overview.replace(COMMAND_GROUP, "")),
     "## Connection options",
@@ -66,7 +65,7 @@ async function commandsPage(): Promise<string> {
   const serveOptions = optionsOf(await help("serve"));
   const described = new Descriptions();
   for (const [name, helpText] of helpTexts) {
-    const text = helpText.replace(CONNECTION_OPTIONS, (_, options: string) => {
+    const text = withoutNotes(helpText).replace(CONNECTION_OPTIONS, (_, options: string) => {
       const own = optionsIn(options).filter((option) => !sharedOptions.has(oneLine(option)));
       return own.length === 0 ? "" : `Connection options:\n${own.join("")}`;
     }).replace("\n\n\n", "\n\n");
@@ -81,8 +80,8 @@ async function commandsPage(): Promise<string> {
       }
       const isLinkable = !sharedFlags.has(flagOf(line));
       return isLinkable && described.isRepeated(name, flagOf(line), line) ? "" : option;
-    }).replace(EMPTY_OPTION_GROUP, "");
-    parts.push(`## ${name}`, block(rest), ...described.linksFor(name, "option"));
+    }).replace(EMPTY_OPTION_GROUP, "").replace(ONLY_DATABASE_ARGUMENT, "");
+    parts.push(`## ${name}`, block(`${rest.trimEnd()}\n`), ...described.linksFor(name));
     if (isServeVariant) {
       const flags = optionsOf(text).map(flagOf);
       const absent = serveOptions.map(flagOf).filter((flag) => !flags.includes(flag));
@@ -90,6 +89,12 @@ async function commandsPage(): Promise<string> {
     }
   }
   return page("Commands", parts);
+}
+
+/** Keeps the usage line, the summary, the arguments and the options. */
+function withoutNotes(help: string): string {
+  const paragraphs = help.trimEnd().split("\n\n");
+  return paragraphs.filter((text, at) => at < 2 || PARAMETER_GROUP.test(text)).join("\n\n") + "\n\n";
 }
 
 /** Lists either the options that a command shares with `serve` or those that it lacks, whichever are fewer. */
@@ -101,10 +106,10 @@ function serveOptionsNote(shared: readonly string[], absent: readonly string[]):
   return `The command also accepts the options of [serve](#serve)${exceptions}.`;
 }
 
-/** A shorter option or field is repeated, because a link would save the reader nothing. */
+/** A shorter option is repeated, because a link would save the reader nothing. */
 const LINKED_WORDS_MIN = 12;
 
-/** Tracks the options or fields on one page, so that a later section links to a description instead of repeating it. */
+/** Tracks the options on the page, so that a later section links to a description instead of repeating it. */
 class Descriptions {
   readonly #firstSections = new Map<string, string>();
   readonly #repeats: { section: string; first: string; name: string }[] = [];
@@ -119,11 +124,11 @@ class Descriptions {
   }
 
   /** Returns one sentence for each earlier section whose descriptions `section` omits. */
-  linksFor(section: string, noun: string): string[] {
+  linksFor(section: string): string[] {
     const repeats = this.#repeats.filter((repeat) => repeat.section === section);
     return [...Map.groupBy(repeats, ({ first }) => first)].map(([first, group]) => {
       const anchor = first.toLowerCase().replace(/[^\w -]/g, "").replaceAll(" ", "-");
-      const subject = group.length === 1 ? `This ${noun} is` : `These ${noun}s are`;
+      const subject = group.length === 1 ? "This option is" : "These options are";
       return `${subject} as in [${first}](#${anchor}): ${group.map(({ name }) => code(name)).join(", ")}.`;
     });
   }
@@ -140,7 +145,10 @@ function linkedGroup([, heading = "", lines = ""]: RegExpExecArray): string[] {
 /** Matches one option with its wrapped description. */
 const OPTION = /^ {2}-.*\n(?: {3,}.*\n)*/gm;
 const COMMON_OPTION = /^ (?:-h, |--config |--database <NAME> same as the database argument)/;
+const PARAMETER_GROUP = /^(?:Arguments|[\w ]*[Oo]ptions(?: \(experimental\))?):\n/;
 const EMPTY_OPTION_GROUP = /^[\w ]*[Oo]ptions(?: \(experimental\))?:\n\n/gm;
+/** The usage line already shows this argument. */
+const ONLY_DATABASE_ARGUMENT = /^Arguments:\n {2}database +database name\n\n/m;
 const STARTS_NODES = new Set(["dev", "cluster", "service", "init"]);
 const CONNECTION_OPTIONS = /^Connection options:\n((?: .*\n)+)/m;
 const optionsIn = (lines: string): string[] => lines.split(/^(?= {2}-)/m);
@@ -152,7 +160,6 @@ const optionsOf = (help: string): string[] =>
   (help.match(OPTION) ?? []).map(oneLine).filter((option) => !COMMON_OPTION.test(option));
 
 function routesPage(): string {
-  const described = new Descriptions();
   const rows = ROUTES.map(({ method, path, needs, idempotencyKey, summary }) => [
     code(`${method} ${path}`),
     needs,
@@ -160,79 +167,53 @@ function routesPage(): string {
     summary,
   ]);
   return page("HTTP routes", [
-    "See the [HTTP API](../http-api.md) for examples. Every node serves the request and response schemas at `/v1/openapi.json`.",
+    "See the [HTTP API](../http-api.md) for examples. The OpenAPI document, which every node serves at `/v1/openapi.json`, describes the fields of each request and response.",
     "The Access column gives the lowest [permission or role](../security.md) that a token needs; `token` means any valid token, although an identity provider's token cannot read cluster or database information. " +
     "The Key column marks the routes that accept an `Idempotency-Key` header.",
     table(["Route", "Access", "Key", "Description"], rows),
     "In the response to a restore, branch or rollback, `shows` identifies the last change included; its `time` is null if unknown. " +
     "If `damaged_files` lists archive files, later changes may be missing. Raise `timeout_ms` for a large database.",
-    "## Request fields",
     `Most routes also accept \`timeout_ms\`: ${LIMITS.requestMsDefault} by default, and at most ${LIMITS.requestMsMax}. ` +
     `An admin's statements can use up to ${LIMITS.adminRequestMsMax} (24 days).`,
-    ...ROUTES.flatMap(({ method, path, request, query }) => {
-      const schema = query ? QUERY_SCHEMAS[query] : request && REQUEST_SCHEMAS[request];
-      const fields = schema ? fieldsOf(schema) : [];
-      if (fields.length === 0) return [];
-      const section = `${method} ${path}`;
-      const own = fields.filter(([name, line]) => !described.isRepeated(section, name, line));
-      // A section that would have only a link repeats its few fields instead.
-      const links = own.length === 0 ? [] : described.linksFor(section, "field");
-      const list = (own.length === 0 ? fields : own).map(([, line]) => line).join("\n");
-      return [`### ${section}`, `In the ${query ? "query string" : "body"}:`, list, ...links];
-    }),
   ]);
 }
 
-type JsonSchema = z.core.JSONSchema.JSONSchema;
-
-function fieldsOf(schema: z.ZodType): [name: string, listItem: string][] {
-  const { properties = {}, required = [] } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
-  const fields = Object.entries(properties as Record<string, JsonSchema>);
-  return fields.filter(([name]) => name !== "timeout_ms").map(([name, field]) => {
-    const { maximum = Infinity, items, description } = field;
-    const itemFields = Object.keys((items as JsonSchema | undefined)?.properties ?? {});
-    const facts = [
-      required.includes(name) && "required",
-      field.enum?.map((value) => code(String(value))).join(", ") ?? [field.type ?? []].flat().join(" or "),
-      itemFields.length > 0 && `items have ${itemFields.map(code).join(", ")}`,
-      maximum < Number.MAX_SAFE_INTEGER && `at most ${maximum}`,
-      field.default !== undefined && `default: ${code(JSON.stringify(field.default))}`,
-    ].filter(Boolean).join("; ");
-    const details = `${facts === "" ? "" : ` (${facts})`}${description ? `: ${description}` : ""}`;
-    return [name, `- ${code(name)}${details}`];
-  });
-}
-
-/** The documented declarations: a heading, a file in `net/client`, and the name of a class or interface. */
+/** The documented declarations: a heading, a file in `net/client`, and the name of an interface. */
 const CLIENT_SECTIONS = [
   ["Connection options", "client.ts", "ClientOptions"],
-  ["Database methods", "database.ts", "Database"],
-  ["Client methods", "client.ts", "Client"],
   ["Call reports", "call_reports.ts", "CallReport"],
   ["Options of every call", "values/row_types.ts", "CallOptions"],
   ["Query options", "values/row_types.ts", "QueryOptions"],
   ["Write options", "values/row_types.ts", "WriteOptions"],
   ["Batch options", "values/row_types.ts", "ForeignKeyOptions"],
-  ["Backup options", "values/row_types.ts", "BackupOptions"],
-  ["Checkpoint options", "values/row_types.ts", "CheckpointOptions"],
   ["Job options", "procedures/procedure_types.ts", "JobOptions"],
   ["Worker options", "jobs/job_worker.ts", "JobWorkerOptions"],
   ["Change feed options", "changes.ts", "ChangesOptions"],
 ] as const;
 
 async function clientPage(): Promise<string> {
+  const namesOf = async (file: string, name: string) =>
+    (await membersOf(file, name)).map(([member]) => code(member)).join(", ");
   const parts = [
-    "See [TypeScript client](../typescript.md) for examples. The package's type declarations have the full signatures.",
+    "See [TypeScript](../typescript.md) for examples.",
+    "## Methods and properties",
+    "The package's type declarations describe each of these, with its full signature.",
+    `- **\`Database\`:** ${await namesOf("database.ts", "Database")}\n` +
+    `- **\`Client\`:** ${await namesOf("client.ts", "Client")}`,
   ];
   for (const [heading, file, name] of CLIENT_SECTIONS) {
-    const source = await Deno.readTextFile(new URL(`../../net/client/${file}`, import.meta.url));
-    const body = new RegExp(`^export (?:class|interface) ${name}\\b.*?^}`, "ms").exec(source)?.[0];
-    ok(body !== undefined, `net/client/${file} does not declare ${name}`);
-    const members = docComments(body).filter(([member]) => member !== "constructor");
-    const rows = members.map(([member, comment]) => [code(member), comment]);
+    const rows = (await membersOf(file, name)).map(([member, comment]) => [code(member), comment]);
     parts.push(`## ${heading}`, table(["Name", "Description"], rows));
   }
   return page("Client methods and options", parts);
+}
+
+/** Returns the documented members of a class or interface in `net/client`. */
+async function membersOf(file: string, name: string): Promise<[name: string, comment: string][]> {
+  const source = await Deno.readTextFile(new URL(`../../net/client/${file}`, import.meta.url));
+  const body = new RegExp(`^export (?:class|interface) ${name}\\b.*?^}`, "ms").exec(source)?.[0];
+  ok(body !== undefined, `net/client/${file} does not declare ${name}`);
+  return docComments(body).filter(([member]) => member !== "constructor");
 }
 
 /** Returns the name and the doc comment, without its tags, of each documented member in `source`. */
@@ -293,9 +274,13 @@ function errorsPage(): string {
 }
 
 function eventsPage(): string {
-  const sections = Object.entries(EVENT_GROUPS).flatMap(([heading, events]) => {
-    const rows = Object.entries(events).map(([name, [level, meaning]]) => [code(name), level, meaning]);
-    return [`## ${heading}`, table(["Event", "Level", "Meaning"], rows)];
+  const sections = Object.entries(EVENT_GROUPS).flatMap(([heading, group]) => {
+    const eventsOf = (wanted: string) => Object.entries(group).filter(([, [level]]) => level === wanted);
+    const errors = eventsOf("error").map(([name, [, meaning]]) => [code(name), meaning]);
+    const others = ["warn", "info", "debug"].filter((level) => eventsOf(level).length > 0).map((level) =>
+      `- **${level}:** ${eventsOf(level).map(([name]) => code(name)).join(", ")}`
+    );
+    return [`## ${heading}`, errors.length > 0 ? table(["Error", "Meaning"], errors) : "", others.join("\n")];
   });
   return page("Server log events", [
     "A node writes these events to standard error, as text or with `--log-format json`. `--log-level` sets the lowest level to write.",
@@ -303,7 +288,9 @@ function eventsPage(): string {
     "- `warn`: something failed or is misconfigured, and the node works around it.\n" +
     "- `info` (the default): a routine change, or the end of a problem.\n" +
     "- `debug`: useful only for troubleshooting.",
-    ...sections,
+    "This page explains the errors, and names the other events. " +
+    "The [source](../../core/base/monitoring/log_events.ts) explains all of them.",
+    ...sections.filter((text) => text !== ""),
   ]);
 }
 
@@ -325,12 +312,12 @@ async function metricsPage(): Promise<string> {
     text = (await node.request("GET", "/metrics")).body;
     return text.includes("# HELP walraft_archive_");
   });
-  const rows = [...text.matchAll(/^# HELP (\w+) (.*)\n# TYPE \1 (\w+)$/gm)]
-    .map(([, name = "", help = "", type = ""]) => [code(name), type, help]).sort();
+  const rows = [...text.matchAll(/^# HELP (\w+) (.*)$/gm)]
+    .map(([, name = "", help = ""]) => [code(name), help]).sort();
   return page("Metrics", [
-    "Every node serves these metrics in Prometheus format at `/metrics`. The archive metrics appear only with `--archive`, and the fleet metrics only with `--fleet`. " +
-    "See [Deployment](../deployment.md) for alerts and a dashboard.",
-    table(["Metric", "Type", "Description"], rows),
+    "Every node serves these metrics at `/metrics`, in Prometheus format and with their types. The archive metrics appear only with `--archive`, and the fleet metrics only with `--fleet`. " +
+    "See [Deployment](../deployment.md#monitoring) for alerts and a dashboard.",
+    table(["Metric", "Description"], rows),
   ]);
 }
 
@@ -358,116 +345,15 @@ const COMMON_LIMITS = new Set<string>(
     "procedureMsMax",
     "procedureMemoryBytesMax",
     "moduleLengthMax",
+    "procedureAnswerBytesMax",
     "jobDataLengthMax",
+    "jobsPerCallMax",
+    "cacheValueLengthMax",
+    "timersPerModuleMax",
+    "liveSubscriptionsPerDatabaseMax",
     "liveSubscriptionsPerClientMax",
     "consumersPerDatabaseMax",
     "tokenGrantsMax",
-  ] satisfies (keyof typeof LIMITS)[],
-);
-
-/** Intervals and thresholds whose value and effect are on their feature's page. Update that page when one changes. */
-const LIMITS_ON_OTHER_PAGES = new Set<string>(
-  [
-    "streamKeepaliveMs",
-    "streamUnreadyMsMax",
-    "feedWindowMs",
-    "jwksFreshMs",
-    "jwksOutageMsMax",
-    "spoolRenewalFactor",
-    "drainMsMax",
-    "diskReserveBytes",
-    "journalBytesMax",
-    "journalMsMax",
-    "journalsBytesMax",
-    "rehearsedWritesMax",
-    "rehearsedRowsMax",
-    "rowTurnMsMax",
-    "reservationMsDefault",
-    "reservationMsMax",
-    "reindexedAtOnceBytesMax",
-    "moveLockMsMax",
-    "moveSealedMsMax",
-    "relaySilenceMsMax",
-    "ownCodeBytesMax",
-    "leaseGraceMsMax",
-    "replicaHistoryMs",
-    "pagesHoldMs",
-    "mountLeaseMs",
-    "mountStandbysMax",
-    "connectionIdleMsMax",
-    "archiveAttemptsMax",
-    "storeSilenceMs",
-    "pagesViewIdleMsMax",
-    "idempotencyQuotaFactor",
-    "idempotencyKeyBytesMin",
-    "transactionAnswersBytesMax",
-    "mysqlSchemaDatabasesMax",
-    "changesDefault",
-    "fleetRollCallMs",
-    "fleetAuditMs",
-    "moveAbandonedMs",
-    "moveIdleMsMax",
-  ] satisfies (keyof typeof LIMITS)[],
-);
-
-/** Buffer, cache and step sizes that reject no request. Their comments are for contributors. */
-const INTERNAL_LIMITS = new Set<string>(
-  [
-    "connectionBufferBytes",
-    "trafficStepsMax",
-    "busyDatabasesMax",
-    "databasesToldMax",
-    "idempotencyWritesPerRemoval",
-    "idempotencyKeysPerRemoval",
-    "suspectsMax",
-    "spoolPartBytes",
-    "spoolPartValues",
-    "changeStepsMax",
-    "transactionPartBytesMax",
-    "transactionPartsInFlightMax",
-    "reservationOvertakeMs",
-    "writesPerBatchMax",
-    "walBytesMax",
-    "peerQueueBytesMax",
-    "transactionResultsBytesMax",
-    "entryBytesMax",
-    "appendBytesMax",
-    "appendsInFlightMax",
-    "logCacheBytesMax",
-    "segmentBytesMax",
-    "unsyncedBytesMax",
-    "logSegmentsMin",
-    "checkpointsPerRoundMax",
-    "checkpointLooksPerTickMax",
-    "snapshotChunkBytesMax",
-    "snapshotDatabasesAtOnceMax",
-    "repairsKnownMax",
-    "feedLeaseMs",
-    "logFillAheadBytes",
-    "logFilesOpenMax",
-    "archivePauseMsMin",
-    "archivesKnownMax",
-    "databasesListedPerTurn",
-    "fleetRequestsAtOnceMax",
-    "procedureMemoryKeptBytesMax",
-    "procedureMemoriesMax",
-    "procedureSavedGrowthBytesMax",
-    "moduleImageBytesMax",
-    "sharedCodeBytesMax",
-    "slowTimersMax",
-    "replicaFramesMax",
-    "suspectMsMax",
-    "spillAfterBytes",
-    "cachedStatementCountMax",
-    "cachedStatementLengthMax",
-    "appendBytesInFlightMax",
-    "archivePieceBytesMax",
-    "archiveUploadsMax",
-    "procedureKeptBytesMax",
-    "sharedModulesMax",
-    "timersAtOnceMax",
-    "replicaGenerationsMax",
-    "mountPartBytesMax",
   ] satisfies (keyof typeof LIMITS)[],
 );
 
@@ -485,23 +371,15 @@ async function limitsPage(): Promise<string> {
     const comment = comments.get(name);
     ok(comment !== undefined, `LIMITS.${name} needs a doc comment`);
     return { name, row: [code(name), limitText(name, value), comment] };
-  }).filter(({ name }) => !INTERNAL_LIMITS.has(name) && !LIMITS_ON_OTHER_PAGES.has(name));
-  const tableOf = (isCommon: boolean) =>
+  });
+  return page("Limits", [
+    "Only disk space limits the size of a database or a SQL transaction. The limits below are fixed, except that a " +
+    "small [memory budget](../deployment.md#memory-budget) lowers some of the sizes.",
     table(
       ["Limit", "Value", "Description"],
-      limits.filter(({ name }) => COMMON_LIMITS.has(name) === isCommon).map(({ row }) => row),
-    );
-  return page("Limits", [
-    "Limits are fixed unless their description names an option. [Guarantees](../guarantees.md) covers SQL limitations.",
-    "## Common limits",
-    "Only disk space limits the size of a database or a SQL transaction. A small " +
-    "[memory budget](nodes.md#memory-limits) lowers some of these sizes.",
-    tableOf(true),
-    "## Other limits",
-    "Each feature's reference page gives its intervals and thresholds, such as those of " +
-    "[concurrent transactions](transactions.md#concurrent-transactions) and a [mount's lease](mounts.md#the-lease). " +
-    "The [source](../../core/base/limits) defines all of them, as well as internal buffer and step sizes.",
-    tableOf(false),
+      limits.filter(({ name }) => COMMON_LIMITS.has(name)).map(({ row }) => row),
+    ),
+    "The [source](../../core/base/limits) defines the limits that applications rarely meet.",
   ]);
 }
 

@@ -1,4 +1,4 @@
-/** Tries the recipes in docs/sign-in.md with tokens in each provider's format. */
+/** Tries the sign-in recipes in docs/browser.md with tokens in each provider's format. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { SERVE } from "../../net/cli/node/serve.ts";
@@ -8,7 +8,7 @@ import { keySetText, SigningKey } from "../support/identity_provider.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { options } from "../support/parsed_line.ts";
 
-const PAGE = await Deno.readTextFile(new URL("../../docs/sign-in.md", import.meta.url));
+const PAGE = await Deno.readTextFile(new URL("../../docs/browser.md", import.meta.url));
 const CLOCK = new ManualClock();
 const [RSA, ECDSA] = [new SigningKey(CLOCK, "rsa", "RS256"), new SigningKey(CLOCK, "ec")];
 const uuid = (n: number): string => `6f1c2a9e-41d7-4b0a-9c55-${String(n).padStart(12, "0")}`;

@@ -63,7 +63,7 @@ Deno.test("a mount's history can be restored and erased, and it can stop using -
     return [`${SECRET}\n`, Buffer.from(SECRET).toString("hex"), SECRET].map((text) => bytes.includes(text));
   };
   deepStrictEqual(await traces(), [true, true, true]);
-  const guide = Deno.readTextFileSync(new URL("../../docs/erasing.md", import.meta.url));
+  const guide = Deno.readTextFileSync(new URL("../../docs/mount.md", import.meta.url));
   await run("unmark", "shop-files");
   await run(
     "shell",

@@ -11,7 +11,23 @@ const STACK_BUDGET = { count: 1_000, periodMs: 10_000 } as const;
 let stacksLeft = 0;
 let renewedMs = -Infinity;
 
-/** Why a request used HTTP instead of the call socket. See docs/reference/typescript.md. */
+/**
+ * Why a request used HTTP instead of the call socket. The client option `socket: true` overrides `tracing`, `pool` and
+ * `proxy`, and `fetch` if only the global function was replaced.
+ *
+ * - `disabled`: the client has the option `socket: false`.
+ * - `runtime`: the runtime is not Node.js, or the client has the option `fetch`.
+ * - `fetch`: a mock or a framework such as Next.js replaced the global `fetch` or its dispatcher.
+ * - `tracing`: a library subscribes to undici's requests.
+ * - `timers`: `setTimeout` was replaced, as by fake timers.
+ * - `pool`: the dispatcher has a `factory`, or restricts connections, response times or response sizes.
+ * - `proxy`: the client has `discover: false`, an end user's token or a URL with a path, or a proxy handled the handshake.
+ * - `connecting`: the socket is not open yet.
+ * - `rejected`: the handshake failed, as it usually does over HTTP/2. The client tries again within a minute.
+ * - `call`: the call is a stream, or a write without an idempotency key whose timeout exceeds a minute.
+ * - `size`: the request exceeds 16,384 characters.
+ * - `busy`: the socket is full, or the node is short of memory or is closing the socket.
+ */
 export type HttpReason =
   | "disabled"
   | "runtime"

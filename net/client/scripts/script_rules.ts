@@ -1,4 +1,4 @@
-/** The differences between the commands that run scripts. `docs/reference/scripts.md` describes them for users. */
+/** The differences between the commands that run scripts. */
 export interface ScriptRules {
   /**
    * The unit of each commit: each of the script's transactions, a batch of a fixed size, or the whole script.

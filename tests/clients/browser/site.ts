@@ -7,10 +7,11 @@ import { PERMISSIONS } from "../../../net/cli/self_command.ts";
 import { connect } from "../../../net/client/mod.ts";
 import { PRESENT_PROGRAM, ProcessCluster } from "../../cluster/process_cluster.ts";
 import { freePorts } from "../../support/free_ports.ts";
+import { manualSection } from "../../support/manual_section.ts";
 import { ConsoleBrowser } from "../console_browser.ts";
 
 export const ADMIN_TOKEN = "the-admin-token-of-the-browser-tests";
-const MANUAL = await Deno.readTextFile(new URL("../../../docs/browser.md", import.meta.url));
+const MANUAL = manualSection("browser.md", "Recipes");
 const [HOOK, MEMBER, SCHEMA, SEARCH, PAGE] = [...MANUAL.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code]) =>
   code!
 );

@@ -14,12 +14,9 @@ const isMariadbMissing = await isMissing("mariadbd", {
 });
 
 Deno.test("every accepted difference is documented", async () => {
-  const manual = await Deno.readTextFile(new URL("../../../docs/reference/mysql.md", import.meta.url));
-  const cornerCases = await Deno.readTextFile(
-    new URL("../../../docs/reference/mysql-corner-cases.md", import.meta.url),
-  );
+  const manual = await Deno.readTextFile(new URL("../../../docs/mysql.md", import.meta.url));
   for (const row of [...Object.keys(DOCUMENTED), CONCURRENCY_ROW]) {
-    ok(manual.includes(`\n| ${row} `) || cornerCases.includes(`\n## ${row}\n`), row);
+    ok(manual.includes(`\n| ${row} `), row);
   }
 });
 

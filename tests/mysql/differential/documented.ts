@@ -1,6 +1,5 @@
 /**
- * Recognizes the accepted differences. Each is named after a row of "Differences from MySQL" in docs/reference/mysql.md,
- * or a heading in docs/reference/mysql-corner-cases.md.
+ * Recognizes the accepted differences. Each is named after a row of "Differences from MySQL" in docs/mysql.md.
  */
 import { type Case, render, textOf, type Tree } from "./statement.ts";
 import { kindOf, type Table } from "./tables.ts";

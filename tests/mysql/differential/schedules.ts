@@ -30,7 +30,7 @@ export interface Transcript {
   readonly stored: Result;
 }
 
-/** The row in the table "Differences from MySQL" in docs/reference/mysql.md that explains a `documentedError`. */
+/** The row in the table "Differences from MySQL" in docs/mysql.md that explains a `documentedError`. */
 export const CONCURRENCY_ROW = "Concurrent transactions";
 export const SETUP: readonly string[] = [
   "CREATE TABLE IF NOT EXISTS jobs (id INT PRIMARY KEY, n INT NOT NULL)",

@@ -13,6 +13,7 @@ export const PROGRAMS: readonly string[] = [
     "dqlite",
     "fusermount3",
     "haproxy",
+    "initdb",
     "ip",
     "java",
     "litestream",

@@ -75,16 +75,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
     gauge("databases", "Databases", store.databaseCount - store.staged().filter(isCleanCopy).length),
     gauge("waiting_writes", "Writes waiting to run or commit", writes.waitingCount),
     ...ageMetrics(group),
-    gauge(
-      "lease_seconds",
-      "Time remaining on this node's leader lease; 0 without a lease",
-      Math.min(raft.leaseLeftMs / 1_000, 1e9),
-    ),
-    counter(
-      "lease_reads_total",
-      "Linearizable reads served under a lease, without a quorum round trip",
-      raft.leaseReadCount,
-    ),
+    ...confirmationMetrics(group),
     counter("log_bytes_total", "Bytes written to the Raft log", log.writtenBytes),
     counter("log_syncs_total", "Syncs of the Raft log", log.syncCount),
     ...healthMetrics(runtime),
@@ -249,6 +240,26 @@ function ageMetrics({ reads, quorum }: Group): Metric[] {
       "leader_age_seconds",
       "Time since the last contact with a leader; 0 on the leader",
       quorum.leaderSilenceMs / 1_000,
+    ),
+  ];
+}
+
+function confirmationMetrics({ options: { raft }, witnessed }: Group): Metric[] {
+  return [
+    gauge(
+      "lease_seconds",
+      "Time remaining on this node's leader lease; 0 without a lease",
+      Math.min(raft.leaseLeftMs / 1_000, 1e9),
+    ),
+    counter(
+      "lease_reads_total",
+      "Linearizable reads served under a lease, without a quorum round trip",
+      raft.leaseReadCount,
+    ),
+    counter(
+      "witness_reads_total",
+      "Linearizable reads that the client confirms with a follower, without a quorum round trip",
+      witnessed.count,
     ),
   ];
 }

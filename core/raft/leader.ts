@@ -267,12 +267,32 @@ export class Leader {
    * have been delayed for any length of time, so it confirms no other read and no lease.
    */
   onReadIndex({ context, from }: ReadIndexMessage): void {
-    const { commitIndex, membership, id } = this.#state;
     const read: WaitingRead = { context, from };
-    const isConfirmed = commitIndex >= this.#termStart && isQuorumOfTwo(membership, id, from);
+    const index = this.#indexConfirmedBy(from);
+    if (index === undefined) this.read(read);
+    else this.#respond(read, index, false);
+  }
+
+  /** See `Raft.readWitnessed`. The argument of `onReadIndex` applies, except that the client has the evidence. */
+  readWitnessed(witness: NodeId): LogIndex | undefined {
+    const { membership, id } = this.#state;
+    return isOnlyVoter(membership, id) ? undefined : this.#indexConfirmedBy(witness);
+  }
+
+  /** See `Raft.witnesses`. */
+  get witnesses(): NodeId[] {
+    const { tickCount, options } = this.#state;
+    const isUsable = ({ id, lastContactTick }: Progress): boolean =>
+      tickCount - lastContactTick < options.electionTicks && this.readWitnessed(id) !== undefined;
+    return [...this.#progress.values()].filter(isUsable).map(({ id }) => id);
+  }
+
+  /** Returns the index for a read during which `follower` was in this term, unless the read needs more than that. */
+  #indexConfirmedBy(follower: NodeId): LogIndex | undefined {
+    const { commitIndex, membership, id } = this.#state;
+    const isConfirmed = commitIndex >= this.#termStart && isQuorumOfTwo(membership, id, follower);
     // A read under a lease is just as fast, and it keeps the lease in use.
-    if (isConfirmed && !this.#lease.holds) this.#respond(read, commitIndex, false);
-    else this.read(read);
+    return isConfirmed && !this.#lease.holds ? commitIndex : undefined;
   }
 
   /**

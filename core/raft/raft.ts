@@ -202,6 +202,19 @@ export class Raft {
     return this.#state.leading?.readNow();
   }
 
+  /**
+   * Returns the index for a read whose result is used only if `witness` reports `term` after the read began.
+   * Returns undefined if that would not confirm the read, or if `readNow` needs no witness.
+   */
+  readWitnessed(witness: NodeId, term: Term): LogIndex | undefined {
+    return term === this.#state.term ? this.#state.leading?.readWitnessed(witness) : undefined;
+  }
+
+  /** The followers that `readWitnessed` accepts, and that have responded recently. */
+  get witnesses(): readonly NodeId[] {
+    return this.#state.leading?.witnesses ?? [];
+  }
+
   /** Whether a read was served under the lease and the next output would renew the lease. */
   get isLeaseRenewalDue(): boolean {
     return this.#state.leading?.isLeaseRenewalDue ?? false;

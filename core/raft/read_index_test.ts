@@ -139,6 +139,37 @@ Deno.test("a follower's request confirms its read only if the two nodes form a q
   }
 });
 
+Deno.test("readWitnessed() accepts only the claims that confirm a read", () => {
+  const cases = [
+    { membership: membershipOf([1, 2, 3], [4]), isJoint: false, witnesses: [2, 3] },
+    { membership: membershipOf([1], [2, 3, 4]), isJoint: false, witnesses: [] },
+    { membership: membershipOf([1, 2, 3, 4]), isJoint: false, witnesses: [] },
+    { membership: membershipOf([1, 3, 4], [2]), isJoint: true, witnesses: [3] },
+  ];
+  for (const { membership, isJoint, witnesses } of cases) {
+    const bench = new RaftFixture({ membership });
+    const { raft } = bench;
+    const accepted = (term = raft.term) =>
+      [1, 2, 3, 4, 99].filter((id) => raft.readWitnessed(id, term) === 2);
+    bench.lead();
+    deepStrictEqual(raft.witnesses, []);
+    for (const id of [2, 3, 4]) bench.acknowledge(id, 2);
+    if (isJoint) raft.proposeMembership([{ kind: "promote", id: 2 }, { kind: "remove", id: 4 }]);
+    deepStrictEqual([accepted(), raft.witnesses], [witnesses, witnesses]);
+    deepStrictEqual([accepted(raft.term - 1), accepted(raft.term + 1)], [[], []]);
+  }
+});
+
+Deno.test("a silent follower is not listed as a witness", () => {
+  const bench = new RaftFixture();
+  bench.lead();
+  for (let i = 0; i < BENCH_OPTIONS.electionTicks; i++) {
+    bench.acknowledge(2, 2);
+    bench.tick();
+  }
+  deepStrictEqual(bench.raft.witnesses, [2]);
+});
+
 Deno.test("a follower's request from another term confirms no read", () => {
   const bench = new RaftFixture();
   bench.lead();

@@ -8,10 +8,23 @@ import type { MountAdmin, Mounts } from "./mounts.ts";
 import type { Pages } from "./pages.ts";
 import type { Replicas } from "./replicas.ts";
 import type { Sql } from "./sql.ts";
+import type { Witnesses } from "./witnesses.ts";
 
 /**
  * Everything that a node offers to the protocols in `net/`. Code that needs only one part, such as `Sql`,
  * should depend on that part's interface.
  */
 export interface NodeService
-  extends Sql, Live, Databases, Changes, Pages, Cluster, Consumers, Replicas, Fleet, Mounts, MountAdmin {}
+  extends
+    Sql,
+    Live,
+    Databases,
+    Changes,
+    Pages,
+    Cluster,
+    Consumers,
+    Replicas,
+    Fleet,
+    Mounts,
+    MountAdmin,
+    Witnesses {}

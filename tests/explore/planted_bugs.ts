@@ -14,7 +14,7 @@ export interface PlantedBug {
   readonly finds: RegExp;
 }
 
-const CONFIRMED_READ = "if (isConfirmed && !this.#lease.holds)";
+const CONFIRMED_READ = "const index = this.#indexConfirmedBy(from);";
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
@@ -225,7 +225,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     scope: "learner_reads",
     edit: {
       file: "core/raft/leader.ts",
-      find: "isQuorumOfTwo(membership, id, from)",
+      find: "isQuorumOfTwo(membership, id, follower)",
       replace: "membership.voters.length <= 3",
     },
     finds: /^Stale read/,
@@ -235,8 +235,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     scope: "joint_reads",
     edit: {
       file: "core/raft/leader.ts",
-      find: "isQuorumOfTwo(membership, id, from)",
-      replace: "isQuorumOfTwo({ ...membership, votersOutgoing: [] }, id, from)",
+      find: "isQuorumOfTwo(membership, id, follower)",
+      replace: "isQuorumOfTwo({ ...membership, votersOutgoing: [] }, id, follower)",
     },
     finds: /^Stale read/,
   },
@@ -245,8 +245,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     scope: "demoted_reads",
     edit: {
       file: "core/raft/leader.ts",
-      find: "isQuorumOfTwo(membership, id, from)",
-      replace: "isQuorumOfTwo({ voters: [1, 2, 3], votersOutgoing: [] }, id, from)",
+      find: "isQuorumOfTwo(membership, id, follower)",
+      replace: "isQuorumOfTwo({ voters: [1, 2, 3], votersOutgoing: [] }, id, follower)",
     },
     finds: /^Stale read/,
   },

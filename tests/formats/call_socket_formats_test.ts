@@ -1,16 +1,31 @@
 /** The golden file has the client's message on its first line, and the node's messages on the others, in hex. */
 import { deepStrictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
+import { replacing } from "../../core/base/replacing.ts";
+import type { NodeService } from "../../core/service/node_service.ts";
 import { CallWriter } from "../../net/client/calls/socket/call_writer.ts";
-import { CALL_LIMITS, CALLS_PATH, CALLS_PROTOCOL, EntryKind } from "../../net/common/call_messages.ts";
+import {
+  CALL_LIMITS,
+  CALLS_PATH,
+  CALLS_PROTOCOL,
+  EntryKind,
+  WITNESS_HEADER,
+} from "../../net/common/call_messages.ts";
 import { frameOf, FrameReader, Opcode } from "../../net/common/websocket_frames.ts";
+import { createApp } from "../../net/server/http/app.ts";
 import { ServedSocket } from "../../net/server/http/call_socket/served_socket.ts";
 import { HttpMetrics } from "../../net/server/http/metrics.ts";
+import { manualRuntime } from "../support/client_cluster.ts";
+import { FakeNodeService } from "../support/fake_node_service.ts";
 import { ManualClock } from "../support/manual_clock.ts";
-import { EntryLog, MemoryConnection } from "../support/memory_sockets.ts";
+import { EntryLog, MemoryConnection, socketPair } from "../support/memory_sockets.ts";
+import { openAccess } from "../support/open_access.ts";
 
-const [CALLS, ...RESPONSES] = Deno.readTextFileSync(new URL("v13/call_socket.hex", import.meta.url))
-  .trim().split("\n") as [string, ...string[]];
+const [CALLS, ...RESPONSES] = goldenLines("v13/call_socket.hex");
+
+function goldenLines(path: string): [string, ...string[]] {
+  return Deno.readTextFileSync(new URL(path, import.meta.url)).trim().split("\n") as [string, ...string[]];
+}
 
 function payloadsOf(frame: Uint8Array, isMasked: boolean): string[] {
   const payloads: string[] = [];
@@ -80,4 +95,34 @@ Deno.test("the golden responses have every kind of entry", () => {
     [EntryKind.part, 2, 200, "{"],
     [EntryKind.declined, 3, 0, ""],
   ]);
+});
+
+Deno.test("the entries of witness reads match version 1", async () => {
+  const [calls, ...responses] = goldenLines("v18/call_socket_witness.hex");
+  deepStrictEqual(WITNESS_HEADER, { name: "walraft-witness", value: "1" });
+  const writer = new CallWriter(undefined);
+  const query = { sql: "SELECT 1", level: undefined, maxAgeMs: undefined };
+  const call = { head: "/v1/databases/a/query", body: " 50 []", query, token: undefined };
+  writer.addCall({ id: 1, head: "", body: "", question: "term", token: undefined });
+  writer.addCall({ id: 2, head: "", body: "", question: "witnesses", token: undefined });
+  writer.addCall({ id: 3, ...call, claim: "2 70" });
+  writer.addCall({ id: 4, ...call, claim: "9 70" });
+  deepStrictEqual(payloadsOf(writer.take(), true), [calls]);
+
+  const node = replacing<NodeService>(new FakeNodeService(), {
+    testify: () => ({ nodeId: 1, term: 70 }),
+    confirmReads: () => Promise.resolve({ startMs: 0, index: 12 }),
+    listWitnesses: () => [{ nodeId: 2, term: 70 }, { nodeId: 3, term: 70 }],
+    confirmByWitness: ({ nodeId, term }) =>
+      nodeId === 2 && term === 70 ? { startMs: 0, index: 12 } : undefined,
+  });
+  const clock = new ManualClock();
+  const handle = createApp({ clock, version: "test", access: openAccess(node, clock) });
+  const { connection, ended } = socketPair(manualRuntime(clock, fetch), { handle });
+  const [written, golden] = [new EntryLog(false), new EntryLog(false)];
+  for (const hex of responses) golden.push(frameOf(Opcode.binary, Uint8Array.fromHex(hex)));
+  connection.onWrite = (frame) => written.push(frame);
+  connection.push(frameOf(Opcode.binary, Uint8Array.fromHex(calls), 1));
+  await Promise.all([ended, setImmediate().then(() => connection.close())]);
+  deepStrictEqual(written.entries.toSorted(([, one], [, other]) => one - other), golden.entries);
 });

@@ -115,6 +115,11 @@ export class History {
     write.respondedMs = this.nowMs();
   }
 
+  /** Records a linearizable get that has just returned. */
+  noteGet(get: Pick<Read, "database" | "key" | "askedAt" | "value" | "index">): void {
+    this.reads.push({ ...get, kind: "get", isLinearizable: true, respondedAt: this.tick(), items: [] });
+  }
+
   /** Returns the writes of this kind that may have committed. */
   possible(kind: Write["kind"], database: string): Write[] {
     return this.writes.filter((write) =>

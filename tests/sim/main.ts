@@ -7,6 +7,7 @@
  *   deno task sim --from 1 --count 200  run seeds 1 to 200
  *   deno task sim --clone --minutes 5   simulate a cluster and its copy sharing one archive
  *   deno task sim --serial --count 2000 run only the transactions that are compared with a serial run
+ *   deno task sim --witness --count 100 let TypeScript clients read with witnesses
  *   deno task sim --fleet --count 100   move databases between the clusters of a fleet
  *   deno task sim --mount --count 100   let two mounts compete for one database
  *   deno task sim --mount --files       let them replicate a directory too
@@ -31,6 +32,7 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
     clone: { type: "boolean", default: false },
     serial: { type: "boolean", default: false },
+    witness: { type: "boolean", default: false },
     fleet: { type: "boolean", default: false },
     mount: { type: "boolean", default: false },
     files: { type: "boolean", default: false },
@@ -50,7 +52,7 @@ function numberOf(name: "seed" | "minutes" | "from" | "count"): number | undefin
   return number;
 }
 
-const scenario = values.fleet ? "fleet" : values.serial ? "serial" : undefined;
+const scenario = (["fleet", "serial", "witness"] as const).find((name) => values[name]);
 if (values.canary !== undefined) {
   const canary = CANARIES.find(({ name }) => name === values.canary);
   if (canary === undefined) {

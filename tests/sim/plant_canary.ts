@@ -2,7 +2,7 @@ import { editedSource } from "../support/source_edit.ts";
 import type { Canary } from "./canaries.ts";
 import { canaryRuns, type RecordedRun } from "./canary_runs.ts";
 import { fleetPlanOf } from "./fleet_simulation.ts";
-import { planOf } from "./simulation.ts";
+import { type Focus, planOf } from "./simulation.ts";
 import type { Plan } from "./swarm.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -11,10 +11,10 @@ const COPIED = ["core", "net", "tests/sim", "tests/support", "deno.json", "deno.
 export const SEEDS_MAX = 400;
 const SAME_PLAN_SEEDS_MAX = 50;
 
-type Scenario = "serial" | "fleet";
+type Scenario = Focus | "fleet";
 
 export function scenarioPlan(seed: number, scenario: Scenario | undefined): Plan {
-  return scenario === "fleet" ? fleetPlanOf(seed) : planOf(seed, scenario === "serial");
+  return scenario === "fleet" ? fleetPlanOf(seed) : planOf(seed, scenario);
 }
 
 let sourceCopy: Promise<string> | undefined;

@@ -14,7 +14,7 @@ Deno.test("simulate(): concurrent transactions equal a serial run", async () => 
     killChance: 0,
   } as const;
   const { responses } = await simulate(2, undefined, {
-    ...planOf(2, true),
+    ...planOf(2, "serial"),
     machines: 3,
     faultChance: 0,
     serial,

@@ -94,12 +94,31 @@ Deno.test(
 
 Deno.test("simulate(): transactions equal a serial run, and the soak has many concurrent ones", async () => {
   const seeds = rotatingSeeds("serial", SEEDS.slice(0, 100), 8);
-  const counts = totalOfParts("serial", await simulateAll(seeds, { isSerial: true }));
+  const counts = totalOfParts("serial", await simulateAll(seeds, "serial"));
   if (counts === undefined) return;
   deepStrictEqual(
     Object.entries(SERIAL_COUNTS_MIN).filter(([name, min]) => (counts.get(name) ?? 0) < min),
     [],
   );
+});
+
+Deno.test("simulate(): witness reads are linearizable, and the soak has every fault that concerns them", async () => {
+  const counts = totalOfParts(
+    "witness",
+    await simulateAll(rotatingSeeds("witness", SEEDS.slice(0, 60), 3), "witness"),
+  );
+  if (counts === undefined) return;
+  const wanted = [
+    "witness read",
+    "isolate",
+    "pause",
+    "crash",
+    "wipe",
+    "transfer ok",
+    "remove ok",
+    "change_role to stand_by ok",
+  ];
+  deepStrictEqual(wanted.filter((name) => !counts.has(name)), []);
 });
 
 Deno.test("simulateClone(): the seeds pass, and the soak reaches every outcome", async () => {

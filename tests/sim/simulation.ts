@@ -20,7 +20,17 @@ import { LogModel, sumsOfFile } from "./log_model.ts";
 import { SERIAL_DATABASE } from "./serial_client.ts";
 import { SerialWorkload } from "./serial_workload.ts";
 import { type Machine, SimCluster, STEP_MS } from "./sim_cluster.ts";
-import { drawPlan, drawSerialPlan, hasPast, hasProcedures, type Plan, spoilsDisks } from "./swarm.ts";
+import { simulateDate } from "./socket_client.ts";
+import {
+  drawPlan,
+  drawSerialPlan,
+  drawWitnessPlan,
+  hasPast,
+  hasProcedures,
+  type Plan,
+  spoilsDisks,
+} from "./swarm.ts";
+import { WitnessClients } from "./witness_clients.ts";
 import { DATABASES, SHORT_DATABASE, Workload } from "./workload.ts";
 
 /** The summary of a run. The same seed always produces the same report. */
@@ -72,29 +82,30 @@ export function simulate(seed: number, onNote: OnNote = () => {}, plan = planOf(
  */
 export async function simulateAll(
   seeds: Iterable<number>,
-  { isSerial = false } = {},
+  focus?: Focus,
 ): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const seed of seeds) {
     try {
-      const { responses, faults, events } = await simulate(seed, undefined, planOf(seed, isSerial));
+      const { responses, faults, events } = await simulate(seed, undefined, planOf(seed, focus));
       for (const [name, count] of Object.entries({ ...responses, ...faults, ...events })) {
         counts.set(name, (counts.get(name) ?? 0) + count);
       }
     } catch (error) {
-      const command = `deno task sim ${isSerial ? "--serial " : ""}--seed ${seed}`;
+      const command = `deno task sim ${focus === undefined ? "" : `--${focus} `}--seed ${seed}`;
       throw new Error(`Seed ${seed}; replay it with: ${command}`, { cause: error });
     }
   }
   return counts;
 }
 
-/**
- * Generates the seed's plan.
- * @param isSerial whether the run concentrates on the serializability check
- */
-export function planOf(seed: number, isSerial = false): Plan {
-  return (isSerial ? drawSerialPlan : drawPlan)(new SeededRandom(seed).fork());
+/** A run can concentrate on the serializability check, or on witness reads. */
+export type Focus = "serial" | "witness";
+
+/** Generates the seed's plan. */
+export function planOf(seed: number, focus?: Focus): Plan {
+  const draw = focus === undefined ? drawPlan : { serial: drawSerialPlan, witness: drawWitnessPlan }[focus];
+  return draw(new SeededRandom(seed).fork());
 }
 
 class Simulation {
@@ -119,6 +130,7 @@ class Simulation {
   readonly #archive: ArchiveChecker | undefined;
   #live: LiveClients | undefined;
   #serial: SerialWorkload | undefined;
+  #readers: WitnessClients | undefined;
   readonly #onNote: OnNote;
 
   constructor(seed: number, plan: Plan, onNote: OnNote) {
@@ -175,6 +187,7 @@ class Simulation {
   }
 
   async run(): Promise<SimReport> {
+    using _ = this.#plan.hasWitnessReads ? simulateDate(this.#cluster) : undefined;
     try {
       await this.#start();
       await this.#serveWhileSick();
@@ -212,6 +225,11 @@ class Simulation {
       const random = new SeededRandom(this.#seed + 2);
       this.#serial = new SerialWorkload(this.#cluster, this.#history, random, this.#plan);
       await this.#until("create the serial database", this.#serial.prepare());
+    }
+    if (this.#plan.hasWitnessReads) {
+      await this.#until("promote all nodes", () => this.#cluster.isWhole);
+      const random = new SeededRandom(this.#seed + 3);
+      this.#readers = new WitnessClients(this.#cluster, this.#history, random, this.#plan);
     }
     if (this.#plan.hasLiveQueries !== true) return;
     // Use a separate generator, so that the subscribers do not change the other random choices.
@@ -263,6 +281,7 @@ class Simulation {
     if (hasPast(this.#plan) || this.#plan.hasLiveQueries) this.#model.follow(machines);
     this.#live?.step();
     this.#serial?.step();
+    this.#readers?.step();
   }
 
   async #pass(ms: Milliseconds): Promise<void> {
@@ -295,7 +314,8 @@ class Simulation {
     await this.#until("respond to all clients", () => {
       this.#faults.healAll();
       this.#workload.step();
-      return this.#workload.openCount === 0 && this.#serial?.isRunning !== true;
+      return this.#workload.openCount === 0 && this.#serial?.isRunning !== true &&
+        this.#readers?.isRunning !== true;
     });
     await this.#until("be ready again", () => this.#allReady());
     await this.#until("update its live queries", () => (this.#live?.outdated.length ?? 0) === 0);

@@ -131,6 +131,8 @@ export interface Plan {
   readonly tuning: NodeTuning;
   /** The leader lease duration, or 0 to disable leases. */
   readonly leaseMs: Milliseconds;
+  /** Whether no machine ever starts without that lease. */
+  readonly hasEqualLeases?: boolean;
   /**
    * The probability that a machine loses power just after granting a vote. Random crashes would rarely happen
    * at this critical point.
@@ -155,6 +157,8 @@ export interface Plan {
   readonly hasOlderMembers: boolean;
   /** Whether clients subscribe to live queries. */
   readonly hasLiveQueries?: boolean;
+  /** Whether TypeScript clients read through call sockets, and use witnesses. */
+  readonly hasWitnessReads?: boolean;
   /** Whether a client runs short transactions in its own database, and sessions move to the main thread eagerly. */
   readonly hasShortTransactions?: boolean;
   /** Whether some transactions have an idempotency key, with which clients look up their outcome. */
@@ -308,6 +312,49 @@ export function drawSerialPlan(random: SeededRandom): Plan {
     hasOlderMembers: false,
     hasLiveQueries: false,
     serial: drawSerial(random, random.pick([3, 6, 10])),
+  };
+}
+
+/** The faults that change the leader or the voters, or keep a node from learning that they changed. */
+const WITNESS_FAULTS = [
+  "crash",
+  "crash_all",
+  "isolate",
+  "pause",
+  "cut_one_way",
+  "drop",
+  "delay",
+  "stalled_disk",
+  "transfer",
+  "wipe",
+  "add_member",
+  "remove_member",
+  "change_role",
+] as const satisfies readonly Fault[];
+
+/** Generates a plan in which TypeScript clients read, and the other clients only put and get. */
+export function drawWitnessPlan(random: SeededRandom): Plan {
+  const { archive: _archive, serial: _serial, spillAfterBytes: _spill, ...plan } = drawPlan(random);
+  const faults = { ...drawWeights(random, FAULTS, 0), ...drawWeights(random, WITNESS_FAULTS, 0.6) };
+  for (const fault of RARE) faults[fault] = Math.min(faults[fault], 2);
+  return {
+    ...plan,
+    machines: 3,
+    steps: random.integer(1_000, 1_600),
+    // A client needs a quiet moment to choose a witness.
+    faultChance: random.pick([0.003, 0.006, 0.01]),
+    faults: { ...faults, pause: faults.pause + 3 },
+    operationChance: 0.2,
+    operations: { ...drawWeights(random, OPERATIONS, 0), put: 2, get: 1 },
+    concurrency: 6,
+    keys: 2,
+    leaseMs: random.chance(0.15) ? 100 : 0,
+    downMsMax: random.pick([50, 500]),
+    tuning: { ...plan.tuning, logBytesMax: 64 * 1_024 * KIB },
+    sicknesses: [],
+    hasLiveQueries: false,
+    hasShortTransactions: false,
+    hasWitnessReads: true,
   };
 }
 

@@ -40,7 +40,7 @@ const TABLES = [
 /** These statements use parameters, so that nodes see the same SQL repeatedly and cache the statements. */
 const PUT = "INSERT INTO kv VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const adding = (item: number): Statement => ({ sql: `INSERT INTO once VALUES (${item})`, parameters: [] });
-const GET = "SELECT value FROM kv WHERE key = ?";
+export const GET = "SELECT value FROM kv WHERE key = ?";
 /**
  * The maximum number of attempts for a write with an idempotency key. The client then gives up, and the
  * write's outcome stays unknown.
@@ -357,19 +357,7 @@ export class Workload {
     const key = `k${this.#random.integer(1, this.#plan.keys)}`;
     const askedAt = this.#history.tick();
     const { rows, index } = await this.clients.rows(machine, database, GET, { parameters: [key] });
-    const value = rows[0]?.[0] as number | undefined;
-    const respondedAt = this.#history.tick();
-    this.#history.reads.push({
-      database,
-      kind: "get",
-      key,
-      isLinearizable: true,
-      askedAt,
-      respondedAt,
-      value,
-      items: [],
-      index,
-    });
+    this.#history.noteGet({ database, key, askedAt, value: rows[0]?.[0] as number | undefined, index });
   }
 
   async #append(machine: Machine, database: string): Promise<number> {

@@ -131,10 +131,11 @@ export function socketPair(
   runtime: Timers,
   deps: Pick<ServedSocketDeps, "handle"> & Partial<ServedSocketDeps>,
   token?: string,
+  hasWitnesses = false,
 ) {
   const connection = new MemoryConnection();
   const wire = new MemoryWire(connection);
-  const client = new CallSocket(wire, runtime, token);
+  const client = new CallSocket(wire, runtime, token, hasWitnesses);
   const headers = new Map([["host", "127.0.0.1"]]);
   if (token !== undefined) headers.set("authorization", `Bearer ${token}`);
   const defaults = { isShed: () => false, idleMsMax: LIMITS.connectionIdleMsMax, metrics: new HttpMetrics() };

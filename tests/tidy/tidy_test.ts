@@ -5,6 +5,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { PLANTED_BUGS } from "../explore/planted_bugs.ts";
 import { CANARIES } from "../sim/canaries.ts";
 import { RECORDING_CANARIES } from "../sim/recording_canaries.ts";
+import { WITNESS_CANARIES } from "../sim/witness_canaries.ts";
 import { canaryRuns } from "../sim/canary_runs.ts";
 import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
@@ -179,7 +180,7 @@ Deno.test("tidy: pure.json checks as strictly as deno.json", () => {
 
 Deno.test("tidy: the planted bugs still apply to the source code", async () => {
   const files = await filesOnce;
-  const canaries = [...CANARIES, ...RECORDING_CANARIES];
+  const canaries = [...CANARIES, ...RECORDING_CANARIES, ...WITNESS_CANARIES];
   const edits = [...canaries.flatMap((canary) => canary.edits), ...PLANTED_BUGS.map(({ edit }) => edit)];
   for (const edit of edits) {
     const source = files.get(edit.file) ?? "";

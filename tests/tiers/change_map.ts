@@ -73,6 +73,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/cli/types/": "build/typed_queries build/union_types",
   "net/client/": "build/call_socket build/node_client build/released_types",
   "net/client/calls/": "net/client/ clients/browser clients/failover cluster/browser_calls cluster/calls",
+  "net/client/calls/witness/": "build/witness_reads sim/witness sim/sim_ sim/canaries",
   "net/client/fleet/": "cluster/fleet_listings cluster/fleet_moves",
   "net/client/jobs/": "cluster/jobs_test cluster/tenants",
   "net/client/live/": "cluster/live_queries",

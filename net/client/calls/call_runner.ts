@@ -21,8 +21,9 @@ import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.t
 import type { Runtime } from "./runtime.ts";
 import { NEVER_ABORTED } from "./signals.ts";
 import type { CallSocket } from "./socket/call_socket.ts";
-import { isCarried, sendOnSocket, UNSERVED } from "./socket/socket_attempt.ts";
+import { isCarried, sendOnSocket, UNCONFIRMED, UNSERVED } from "./socket/socket_attempt.ts";
 import type { Topology } from "./topology.ts";
+import type { WitnessCheck } from "./witness/witness_check.ts";
 import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
 
 export interface CallRunnerOptions {
@@ -294,8 +295,8 @@ export class CallRunner {
           const { token } = progress;
           const limits = { startMs: nowMs, timeoutMs, remainingMs, signal, wantsStream, token, trace };
           const response = await this.#send(cluster, url, sent, limits, progress);
-          if (response === UNSERVED) {
-            progress.isUnserved = true;
+          if (response === UNSERVED || response === UNCONFIRMED) {
+            progress.isUnserved = response === UNSERVED;
             progress.attempts--;
             trace.attempts--;
             continue;
@@ -387,17 +388,25 @@ export class CallRunner {
       probes: runtime.isolatesRequests ? new Probes(runtime) : this.#probes,
       isScoped: this.router.isPinned || call.isScoped === true,
     };
-    const socket = progress?.isUnserved ? "busy" : this.#socketFor(attempt);
+    const socket = progress?.isUnserved ? "busy" : this.#socketFor(attempt, url);
     if (progress !== undefined) progress.isUnserved = false;
     trace.httpReason = typeof socket === "string" ? socket : undefined;
     if (typeof socket === "string") return sendAttempt(runtime, attempt);
-    const response = sendOnSocket(runtime, socket, attempt);
+    const check = isLeader ? this.#witnessCheck(cluster, socket, attempt) : undefined;
+    const response = sendOnSocket(runtime, socket, attempt, check);
     if (trace.httpReason === undefined) progress?.queued?.queue.onSocket(progress.queued.place);
     return response;
   }
 
-  /** Returns the socket for an attempt, or why it must use HTTP. */
-  #socketFor({ url, call, wantsStream, cluster, token }: Attempt): CallSocket | HttpReason {
+  #witnessCheck({ witnesses }: ClusterLink, leader: CallSocket, attempt: Attempt): WitnessCheck | undefined {
+    const { call: { query }, startMs, token } = attempt;
+    if (query === undefined || query.level === "stale" || !leader.hasWitnesses) return undefined;
+    const socketFor = (url: string) => this.#socketFor(attempt, url);
+    return witnesses.checkFor({ runtime: this.runtime, startMs, token, leader, socketFor });
+  }
+
+  /** Returns the socket to a node, or why the attempt must use HTTP. */
+  #socketFor({ call, wantsStream, cluster, token }: Attempt, url: string): CallSocket | HttpReason {
     const { callSockets } = this.runtime;
     const { socket: choice, discover } = this.#options;
     if (choice === false) return "disabled";
@@ -585,6 +594,7 @@ export class CallRunner {
     const { members, leaderHttpAddress } = toClusterInfo(await this.#send(cluster, url, DISCOVERY, limits));
     cluster.topology.onResponse(url);
     cluster.topology.onMembers(url, members.map(({ httpAddress }) => httpAddress), leaderHttpAddress);
+    cluster.witnesses.onMembers(url, members);
   }
 }
 

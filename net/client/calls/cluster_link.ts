@@ -1,6 +1,7 @@
 import { KnownCluster } from "./known_cluster.ts";
 import { SessionIndex } from "./session_index.ts";
 import type { Topology } from "./topology.ts";
+import { WitnessChoice } from "./witness/witness_choice.ts";
 
 /** What a client knows about one cluster. It has several of these only in a fleet. */
 export class ClusterLink {
@@ -9,6 +10,7 @@ export class ClusterLink {
   /** Clients that have the same first URL share a queue. */
   readonly queueUrl: string;
   readonly session: SessionIndex = new SessionIndex();
+  readonly witnesses: WitnessChoice = new WitnessChoice();
   /** The node that served the last event stream. It has the state that makes a similar stream cheap to open. */
   streamUrl: string | undefined;
   /** The log index of the last backup, and the node that served it. */

@@ -59,7 +59,7 @@ export function toNodeUrl(address: string, schemeOf = "http://"): string {
  * Converts an address reported by a node to a URL. Returns undefined if the address is invalid. It also
  * returns undefined for a switch from HTTPS to HTTP, which would expose the token.
  */
-function toHintedUrl(address: string, from: string): string | undefined {
+export function toHintedUrl(address: string, from: string): string | undefined {
   try {
     const url = toNodeUrl(address, from);
     return from.startsWith("https:") && !url.startsWith("https:") ? undefined : url;

@@ -225,6 +225,9 @@ const CALLS: {
   clusterId: ["nothing", (node) => node.clusterId],
   query: ["read", (node) => count(node)],
   confirmReads: ["nothing", (node) => node.confirmReads(1_000)],
+  testify: ["nothing", (node) => node.testify()],
+  listWitnesses: ["nothing", (node) => node.listWitnesses()],
+  confirmByWitness: ["nothing", (node) => node.confirmByWitness({ nodeId: 2, term: 1 })],
   write: ["write", (node) => write(node, "DELETE FROM t")],
   writeOutcome: [
     "write",

@@ -63,6 +63,10 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   schemaIndex: "nothing",
   watch: "nothing",
   keepMysqlText: "nothing",
+  // These reveal only node IDs and the term. A confirmation is of use only to an authorized query.
+  testify: "nothing",
+  listWitnesses: "nothing",
+  confirmByWitness: "nothing",
   // The override authorizes the subscription, because its errors must go to the listener.
   live: "nothing",
   // Clients use this to discover the leader and the other nodes.

@@ -9,7 +9,8 @@ const OWN_PATH = /^\/v1\/databases\/[^/]+\/(?:query|execute|batch)$/;
  * budget for a large or compressed body, a live query, or the cluster's origins for a web page.
  */
 export function isOwn(request: HttpRequest): boolean {
-  const { method, path, headers, repeated } = request;
+  const { method, path, headers, repeated, question } = request;
+  if (question !== undefined) return true;
   if (repeated !== undefined) return !headers.has("origin");
   return method === "POST" && OWN_PATH.test(path) &&
     (request.body.length ?? Infinity) <= LIMITS.connectionBufferBytes &&

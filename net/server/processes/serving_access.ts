@@ -81,11 +81,17 @@ export class ServingAccess extends Access {
   }
 
   override nodeFor(principal: Principal): NodeService {
-    const node: Pick<NodeService, "clusterId" | "query" | "confirmReads" | "write"> = {
+    const node: Pick<
+      NodeService,
+      "clusterId" | "query" | "confirmReads" | "write" | "testify" | "confirmByWitness"
+    > = {
       clusterId: this.#deps.clusterId,
       query: (request) => this.#query(request, principal as Admitted),
       // `BorrowedViews` already shares one request among the reads of a turn.
       confirmReads: () => undefined,
+      // Only the main process knows the term.
+      testify: () => undefined,
+      confirmByWitness: () => undefined,
       write: (request) => this.#write(request, principal as Admitted),
     };
     return node as NodeService;

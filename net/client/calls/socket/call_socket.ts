@@ -47,6 +47,8 @@ export interface Waiter extends OutgoingCall {
   onResponse(status: number, bytes: Uint8Array): void;
   /** Receives the short form of a query's response. */
   onResult(statement: SentStatement, facts: ResultFacts, fields: Uint8Array): void;
+  /** The node has confirmed the query itself, so its response needs no witness. */
+  onConfirmed?(): void;
   /** The node certainly has not started the call, and never will. */
   onUnserved(): void;
   onLost(error: Error): void;
@@ -70,6 +72,8 @@ const CALLS_PER_MESSAGE = 32;
 const ID_MAX = 2 ** 30;
 
 export class CallSocket {
+  /** Whether the node knows the entries of witness reads. */
+  readonly hasWitnesses: boolean;
   readonly #wire: Wire;
   readonly #runtime: Pick<Runtime, "nowMs" | "startTimer">;
   readonly #writer: CallWriter;
@@ -90,7 +94,13 @@ export class CallSocket {
   #receivedWallMs = Date.now();
 
   /** @param token the handshake's token */
-  constructor(wire: Wire, runtime: Pick<Runtime, "nowMs" | "startTimer">, token: string | undefined) {
+  constructor(
+    wire: Wire,
+    runtime: Pick<Runtime, "nowMs" | "startTimer">,
+    token: string | undefined,
+    hasWitnesses = false,
+  ) {
+    this.hasWitnesses = hasWitnesses;
     this.#wire = wire;
     this.#runtime = runtime;
     this.#writer = new CallWriter(token);
@@ -213,6 +223,7 @@ export class CallSocket {
     else if (kind === EntryKind.response) this.#remove(id)?.onResponse(detail, message.subarray(start, end));
     else if (kind === EntryKind.part) waiter && this.#onPart(waiter, detail, message.subarray(start, end));
     else if (kind === EntryKind.declined) this.#giveBack(id);
+    else if (kind === EntryKind.confirmed) waiter?.onConfirmed?.();
     else throw new InvalidMessage(`an entry has the unknown kind ${kind}`);
   }
 

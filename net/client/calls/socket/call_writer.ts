@@ -1,5 +1,11 @@
 /** Encodes a socket's entries into messages. */
-import { CALL_LIMITS, ENTRY_HEAD_BYTES, EntryKind, writeEntryHead } from "../../../common/call_messages.ts";
+import {
+  CALL_LIMITS,
+  ENTRY_HEAD_BYTES,
+  EntryKind,
+  type QuestionKind,
+  writeEntryHead,
+} from "../../../common/call_messages.ts";
 import { FRAME_HEAD_BYTES_MAX, frameAround, Opcode } from "../../../common/websocket_frames.ts";
 import { type SentStatement, SentStatements, type Statement } from "./sent_statements.ts";
 
@@ -10,6 +16,10 @@ export interface OutgoingCall {
   /** For a query, this is its timeout and its parameters, each after a space. */
   readonly body: string;
   readonly query?: Statement | undefined;
+  /** For a query, the answer that the client will require from its witness. */
+  readonly claim?: string | undefined;
+  /** Set if the call is a question, which has no head or body. */
+  readonly question?: QuestionKind | undefined;
   readonly token: string | undefined;
 }
 
@@ -68,12 +78,14 @@ export class CallWriter {
   }
 
   /** Returns the statement that a query uses. */
-  addCall({ id, head, body, query, token }: OutgoingCall): SentStatement | undefined {
+  addCall({ id, head, body, query, claim, question, token }: OutgoingCall): SentStatement | undefined {
     if (token !== this.#token) this.#add(EntryKind.token, 0, 0, token ?? "");
     this.#token = token;
+    if (question !== undefined) return void this.#add(EntryKind[question], id, 0, "");
     if (query === undefined) return void this.#add(EntryKind.call, id, head.length, head + body);
     const statement = this.#statements.find(query) ?? this.#addStatement(query);
-    this.#add(EntryKind.query, id, statement.number, head + body);
+    if (claim === undefined) this.#add(EntryKind.query, id, statement.number, head + body);
+    else this.#add(EntryKind.witnessedQuery, id, statement.number, `${claim} ${head}${body}`);
     return statement;
   }
 

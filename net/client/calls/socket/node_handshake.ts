@@ -1,5 +1,5 @@
 /** Opens a call socket through the dispatcher behind Node.js's `fetch`, so that its proxy and certificates apply. */
-import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER } from "../../../common/call_messages.ts";
+import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER, WITNESS_HEADER } from "../../../common/call_messages.ts";
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import type { Runtime } from "../runtime.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
@@ -68,7 +68,8 @@ export async function openSocket(handshake: Handshake): Promise<Opened> {
     socket.destroy();
     throw new Error("The handshake's response is invalid");
   }
-  const calls = new CallSocket(wireOf(socket, node), runtime, token);
+  const hasWitnesses = header(WITNESS_HEADER.name) === WITNESS_HEADER.value;
+  const calls = new CallSocket(wireOf(socket, node), runtime, token, hasWitnesses);
   const onEnd = (): void => calls.onClosed(new Error("other side closed"));
   socket.on("data", (chunk: Uint8Array) => calls.onData(chunk));
   socket.on("error", (error: Error) => calls.onClosed(error));

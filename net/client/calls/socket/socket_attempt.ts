@@ -18,6 +18,7 @@ import type { HttpReason } from "../call_trace.ts";
 import type { Runtime } from "../runtime.ts";
 import { onAbort } from "../signals.ts";
 import { PLAIN_VALUE } from "../transport/node_pool.ts";
+import type { CheckedRead, WitnessCheck } from "../witness/witness_check.ts";
 import { type CallSocket, TICK_MS, type Waiter } from "./call_socket.ts";
 import { CALL_LENGTH_MAX, fitsShortForm, STATEMENT_LENGTH_MAX } from "./call_writer.ts";
 import type { SentStatement } from "./sent_statements.ts";
@@ -41,24 +42,33 @@ function isCarriedPath(path: string): boolean {
 
 /** Means that the node did not start the call. The caller sends it over HTTP, in its own asynchronous context. */
 export const UNSERVED: Json = {};
+/** Means that a query's witness did not confirm it. The caller sends it again. */
+export const UNCONFIRMED: Json = {};
 
 /**
- * Resolves with the parsed response, or with `UNSERVED`. A call that the socket cannot take is sent over HTTP.
+ * Resolves with the parsed response, `UNSERVED` or `UNCONFIRMED`. A call that the socket cannot take is sent over HTTP.
+ * @param check lets a linearizable query do without a read round
  * @throws WalraftError for every failure
  */
-export function sendOnSocket(runtime: Runtime, socket: CallSocket, attempt: Attempt): Promise<Json> {
+export function sendOnSocket(
+  runtime: Runtime,
+  socket: CallSocket,
+  attempt: Attempt,
+  check?: WitnessCheck,
+): Promise<Json> {
   return new Promise((resolve, reject) =>
-    new SocketAttempt(runtime, socket, attempt, resolve, reject).start()
+    new SocketAttempt(runtime, socket, attempt, resolve, reject).start(check)
   );
 }
 
-class SocketAttempt implements Waiter {
+class SocketAttempt implements Waiter, CheckedRead {
   id = 0;
   isSent = false;
   statement: SentStatement | undefined;
   readonly head: string;
   body = "";
   query: QueryParts | undefined;
+  claim: string | undefined;
   readonly token: string | undefined;
   readonly #runtime: Runtime;
   readonly #socket: CallSocket;
@@ -70,6 +80,10 @@ class SocketAttempt implements Waiter {
   #stopListening: (() => void) | undefined;
   #stopWatching: (() => void) | undefined;
   #hasEnded = false;
+  /** Set while the node's response is valid only with a witness. */
+  #check: WitnessCheck | undefined;
+  /** Delivers the response that waits for the witness. */
+  #held: (() => void) | undefined;
 
   constructor(
     runtime: Runtime,
@@ -91,7 +105,7 @@ class SocketAttempt implements Waiter {
     this.#reject = reject;
   }
 
-  start(): void {
+  start(check: WitnessCheck | undefined): void {
     const { call, signal, remainingMs, timeoutMs, token = "" } = this.#attempt;
     const { query } = this;
     try {
@@ -108,7 +122,10 @@ class SocketAttempt implements Waiter {
     if (length > CALL_LENGTH_MAX) return this.#useHttp("size");
     if (this.#socket.isFull) return this.#useHttp("busy");
     this.#stopListening = onAbort(signal, () => this.#abandon(signal.reason));
+    this.#check = this.query === undefined ? undefined : check;
+    this.claim = this.#check?.witness.claim;
     this.#socket.send(this);
+    this.#check?.add(this);
     if (!(timeoutMs > 2 * TICK_MS)) this.onTick();
   }
 
@@ -127,7 +144,8 @@ class SocketAttempt implements Waiter {
     this.#chunks.push(bytes);
     this.#receivedBytes += bytes.length;
     if (this.#receivedBytes > answerBytesMax) {
-      this.#abandon(undefined, responseTooLarge(answerBytesMax, status));
+      this.#socket.cancel(this);
+      this.#whenConfirmed(() => this.#fail(undefined, responseTooLarge(answerBytesMax, status)));
     }
   }
 
@@ -141,7 +159,31 @@ class SocketAttempt implements Waiter {
 
   #onLastPart(status: number, bytes: Uint8Array, parser: BodyParser): void {
     this.onPart(status, bytes);
-    if (this.#hasEnded) return;
+    if (!this.#hasEnded && this.#held === undefined) this.#whenConfirmed(() => this.#deliver(status, parser));
+  }
+
+  /** An error waits too, because a deposed leader can lack a table, for example. */
+  #whenConfirmed(deliver: () => void): void {
+    const check = this.#check;
+    if (check === undefined || check.isConfirmed) return deliver();
+    this.#held = deliver;
+    check.hurry();
+  }
+
+  onConfirmed(): void {
+    this.#check?.deps.onUseless();
+    this.#check = undefined;
+  }
+
+  onVerdict(isConfirmed: boolean): void {
+    if (this.#hasEnded || this.#check === undefined) return;
+    if (isConfirmed) return this.#held?.();
+    if (this.#held === undefined) this.#socket.cancel(this);
+    this.#end();
+    this.#resolve(UNCONFIRMED);
+  }
+
+  #deliver(status: number, parser: BodyParser): void {
     this.#end();
     try {
       this.#resolve(toResponse(this.#attempt, status, joinedText(this.#chunks), parser));
@@ -167,9 +209,9 @@ class SocketAttempt implements Waiter {
     this.#resolve(sendAttempt(this.#runtime, { ...this.#attempt, call: sent }) as Promise<Json>);
   }
 
-  #abandon(reason: unknown, error: unknown = reason): void {
+  #abandon(reason: unknown): void {
     this.#socket.cancel(this);
-    this.#fail(reason, error);
+    this.#fail(reason, reason);
   }
 
   #fail(reason: unknown, error: unknown): void {

@@ -4,9 +4,15 @@ import { Abort } from "../../../../core/base/async/abort.ts";
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
-import { CALL_LIMITS, CARRIED_TARGET, type Entry, EntryKind } from "../../../common/call_messages.ts";
+import {
+  CALL_LIMITS,
+  CARRIED_TARGET,
+  type Entry,
+  EntryKind,
+  type QuestionKind,
+} from "../../../common/call_messages.ts";
 import { InvalidMessage } from "../../../common/websocket_frames.ts";
-import type { HttpRequest, QueryGroup, RepeatedQuery } from "../http_message.ts";
+import type { HttpRequest, OfferedWitness, QueryGroup, RepeatedQuery } from "../http_message.ts";
 
 /** The handshake's headers that every call inherits. */
 const INHERITED_HEADERS = ["authorization", "host", "origin", "walraft-cluster"];
@@ -17,7 +23,7 @@ const ZERO = 0x30;
 const OBJECT_END = 0x7d;
 /** `params` must be an array or an object, and so start with one of these. */
 const PARAMS_STARTS = [0x5b, 0x7b];
-const TIMEOUT_DIGITS_MAX = 10;
+const DIGITS_MAX = 10;
 
 const TEXT = new TextDecoder();
 
@@ -28,6 +34,8 @@ interface Target {
   readonly isQuery: boolean;
 }
 
+const NO_TARGET: Target = { bytes: new Uint8Array(0), path: "", query: "", isQuery: false };
+
 /** One call. It is also its own abort signal. */
 export class CarriedRequest extends Abort implements HttpRequest {
   readonly version = "1.1";
@@ -37,6 +45,7 @@ export class CarriedRequest extends Abort implements HttpRequest {
   readonly query: string;
   readonly headers: ReadonlyMap<string, string>;
   readonly repeated: RepeatedQuery | undefined;
+  question: QuestionKind | undefined;
   readonly arrivedMs: Milliseconds;
   #body: Uint8Array | undefined;
 
@@ -84,7 +93,6 @@ export class CallReader {
 
   /** Call this before reading the entries of a message. */
   startMessage(entries: readonly Entry[], respond: QueryGroup["respond"]): void {
-    const isQuery = ({ kind }: Entry): boolean => kind === EntryKind.query;
     this.#group = { isAlone: entries.findIndex(isQuery) === entries.findLastIndex(isQuery), respond };
   }
 
@@ -124,7 +132,34 @@ export class CallReader {
     return new CarriedRequest(id, target, headers, message.subarray(headEnd, end), nowMs);
   }
 
-  readQuery(message: Uint8Array, { id, detail, start, end }: Entry, nowMs: Milliseconds): CarriedRequest {
+  readQuestion({ id, kind }: Entry, nowMs: Milliseconds): CarriedRequest {
+    this.#takeId(id);
+    const request = new CarriedRequest(id, NO_TARGET, this.#headers, NO_TARGET.bytes, nowMs);
+    request.question = kind === EntryKind.term ? "term" : "witnesses";
+    return request;
+  }
+
+  readQuery(message: Uint8Array, entry: Entry, nowMs: Milliseconds): CarriedRequest {
+    if (entry.kind === EntryKind.query) return this.#readQuery(message, entry, nowMs, undefined);
+    const { kind, id, detail, start, end } = entry;
+    const nodeEnd = endOfWord(message, start, end);
+    const termEnd = endOfWord(message, nodeEnd + 1, end);
+    const claim = {
+      nodeId: numberOf(message, start, nodeEnd),
+      term: numberOf(message, nodeEnd + 1, termEnd),
+    };
+    return this.#readQuery(message, { kind, id, detail, start: termEnd + 1, end }, nowMs, {
+      claim,
+      isNeeded: false,
+    });
+  }
+
+  #readQuery(
+    message: Uint8Array,
+    { id, detail, start, end }: Entry,
+    nowMs: Milliseconds,
+    witness: OfferedWitness | undefined,
+  ): CarriedRequest {
     this.#takeId(id);
     const statement = this.#statements[detail];
     if (statement === undefined) throw new InvalidMessage("a query names an unknown statement");
@@ -136,7 +171,7 @@ export class CallReader {
       throw new InvalidMessage("a query is malformed");
     }
     const timeoutMs = numberOf(message, targetEnd + 1, timeoutEnd);
-    const repeated = { statement, params, timeoutMs, group: this.#group };
+    const repeated = { statement, params, timeoutMs, group: this.#group, witness };
     return new CarriedRequest(id, target, this.#headers, repeated, nowMs);
   }
 
@@ -159,6 +194,14 @@ export class CallReader {
   }
 }
 
+export function isQuery({ kind }: Entry): boolean {
+  return kind === EntryKind.query || kind === EntryKind.witnessedQuery;
+}
+
+export function isQuestion({ kind }: Entry): boolean {
+  return kind === EntryKind.term || kind === EntryKind.witnesses;
+}
+
 /** Returns the statement with `params` and `timeout_ms` added. */
 function bodyOf({ statement, params, timeoutMs }: RepeatedQuery): Uint8Array {
   const [before, after] = [',"params":', `,"timeout_ms":${timeoutMs}}`];
@@ -172,12 +215,12 @@ function endOfWord(message: Uint8Array, start: number, end: number): number {
 }
 
 function numberOf(message: Uint8Array, start: number, end: number): number {
-  let value = end > start && end - start <= TIMEOUT_DIGITS_MAX ? 0 : NaN;
+  let value = end > start && end - start <= DIGITS_MAX ? 0 : NaN;
   for (let at = start; at < end; at++) {
     const digit = message[at]! - ZERO;
     value = digit >= 0 && digit <= 9 ? value * 10 + digit : NaN;
   }
-  if (Number.isNaN(value)) throw new InvalidMessage("a query's timeout is not a number");
+  if (Number.isNaN(value)) throw new InvalidMessage("a query's timeout or claim is not a number");
   return value;
 }
 

@@ -19,6 +19,7 @@ import {
   DEFERRED,
   type HttpRequest,
   type HttpResponse,
+  type OfferedWitness,
   type QueryGroup,
   type RepeatedQuery,
 } from "../http_message.ts";
@@ -78,6 +79,8 @@ export class RepeatedQueries {
     const state = this.#stateOf(request, repeated.group);
     const { principal, group } = state;
     if (principal instanceof Promise) return principal.then((admitted) => this.#run(query, admitted));
+    const witnessed = repeated.witness && principal && this.#confirmBy(repeated.witness, query, principal);
+    if (witnessed !== undefined) return this.#run(query, principal, witnessed);
     // A lone query is faster with its own round, during which it already runs.
     const sharesRound = query.statement.level === "linearizable" && query.timeoutMs >= SHARED_WAIT_MS_MAX &&
       !group.isAlone && principal !== undefined;
@@ -114,6 +117,18 @@ export class RepeatedQueries {
       () => undefined,
     );
     return this.#latest = { group, principal, round: undefined };
+  }
+
+  #confirmBy(
+    witness: OfferedWitness,
+    { statement }: ValidQuery,
+    principal: Principal,
+  ): ReadConfirmation | undefined {
+    // An end user's call may create its database after the confirmation.
+    if (statement.level !== "linearizable" || principal.isEndUser === true) return undefined;
+    const confirmation = this.#deps.access.nodeFor(principal).confirmByWitness(witness.claim);
+    witness.isNeeded = confirmation !== undefined;
+    return confirmation;
   }
 
   /** The whole group has arrived, so this round covers every write that was acknowledged before a query was sent. */

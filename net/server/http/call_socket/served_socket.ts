@@ -25,7 +25,7 @@ import {
   type UpgradedConnection,
 } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
-import { CallReader, type CarriedRequest } from "./call_reader.ts";
+import { CallReader, type CarriedRequest, isQuery, isQuestion } from "./call_reader.ts";
 import { ResponseQueue } from "./response_queue.ts";
 
 export interface ServedSocketDeps {
@@ -172,7 +172,8 @@ export class ServedSocket {
       (request, response) => this.#await(request as CarriedRequest, held, response),
     );
     for (const entry of entries) {
-      if (entry.kind === EntryKind.query) this.#start(this.#calls.readQuery(message, entry, nowMs), held);
+      if (isQuery(entry)) this.#start(this.#calls.readQuery(message, entry, nowMs), held);
+      else if (isQuestion(entry)) this.#start(this.#calls.readQuestion(entry, nowMs), held);
       else if (entry.kind === EntryKind.statement) this.#calls.readStatement(message, entry);
       else if (entry.kind === EntryKind.call) this.#start(this.#calls.readCall(message, entry, nowMs), held);
       else if (entry.kind === EntryKind.token) this.#calls.readToken(message, entry);
@@ -217,7 +218,11 @@ export class ServedSocket {
     const { requests: budget } = this.#deps.metrics.memory;
     budget.bytes -= overheadOf(request) + (--message.callCount === 0 ? message.bytes : 0);
     this.#running.remove(request.id);
-    if (!request.aborted) this.#responses.addResponse(request, response);
+    if (!request.aborted) {
+      const isConfirmed = request.repeated?.witness?.isNeeded === false;
+      if (isConfirmed) this.#responses.addNotice(EntryKind.confirmed, request.id);
+      this.#responses.addResponse(request, response);
+    }
     this.#flush();
     if (this.#responses.shortCount >= RESPONSES_PER_WRITE) this.#startWriting?.();
   }

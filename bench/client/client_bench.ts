@@ -2,21 +2,24 @@
  * Measures the installed TypeScript client in Node.js, next to mysql2 on the same three nodes. Linux only.
  *
  *   deno run -A bench/client/client_bench.ts [--before PATH] [--after PATH] [--postgres BIN_DIRECTORY]
- *     [--node PROGRAM] [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20]
+ *     [--node PROGRAM] [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20] [--delay MS]
  *
  * `--only` selects rows by `WORKLOAD/CALLS/DRIVER`, such as `read/64/tls`. The drivers are `client`, `tls` (the client
  * with TLS and a token), `secret` (the client, on a cluster with a secret), `concurrent` (the client with concurrent
  * transactions) and `mysql2`. `--before` takes a source directory or a packed npm package, and so does `--after`, which
  * defaults to this directory. `--warmup` limits each system's warm-up, in seconds. A ratio is the median and the
  * quartiles of the rounds' ratios. The run fails if a workload breaks one of the application's invariants.
+ * `--delay` adds that round-trip time, of at least 2 ms, to the links of walraft's client and to those between nodes.
  */
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { STABLE_LEADER } from "../../tests/cluster/process_cluster.ts";
 import { TestAuthority } from "../../tests/support/certificates.ts";
+import { freePorts } from "../../tests/support/free_ports.ts";
 import { startPostgres } from "../baselines/postgres_cluster.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
+import { Bandwidth, DelayedLink } from "../support/delayed_link.ts";
 import { JobProcess } from "../support/job_process.ts";
 import { describeMachine, machineText } from "../support/machine.ts";
 import { markdownTable, whole } from "../support/report.ts";
@@ -86,6 +89,7 @@ const { values: options } = parseArgs({
     only: { type: "string", default: "" },
     rounds: { type: "string", default: "11" },
     seconds: { type: "string", default: "0.5" },
+    delay: { type: "string" },
     warmup: { type: "string", default: String(WARM_UP_SECONDS_MAX) },
   },
 });
@@ -96,6 +100,13 @@ function driversFor({ workload, calls }: Load): Driver[] {
   return (Object.keys(DRIVERS) as Driver[]).filter((driver) =>
     DRIVERS[driver].test(workload) && new RegExp(options.only).test(`${workload}/${calls}/${driver}`)
   );
+}
+
+/** Returns a port that reaches `port` with the delay. */
+function delayed(port: number): number {
+  const own = freePorts(1);
+  stack.adopt(new DelayedLink(own, port, Number(options.delay), new Bandwidth()), (link) => link.close());
+  return own;
 }
 
 async function startNodes(project: string, protection?: "tls" | "secret"): Promise<Nodes> {
@@ -109,6 +120,10 @@ async function startNodes(project: string, protection?: "tls" | "secret"): Promi
     node.program = `${project}/node_modules/walraft/dist/npm/program/walraft.js`;
     node.authority = token && authority.text;
     node.listen("mysql");
+    if (options.delay !== undefined) {
+      node.announcedRaftPort = delayed(node.raftPort);
+      node.extra.push("--advertise-http", `127.0.0.1:${delayed(node.httpPort)}`);
+    }
     node.start();
   }
   await cluster.ready();

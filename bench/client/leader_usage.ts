@@ -9,9 +9,20 @@ import { metricIn } from "../support/usage.ts";
 export type LeaderUsage = Readonly<Record<string, number>>;
 
 const REASONS = Object.keys(LOCK_REASONS);
-const METRICS = ["short_reads", "short_writes", ...REASONS.map((reason) => `transaction_locks_${reason}`)];
+const METRICS = [
+  "witness_reads",
+  "short_reads",
+  "short_writes",
+  ...REASONS.map((reason) => `transaction_locks_${reason}`),
+];
 
-export const LEADER_HEAD = ["main thread µs", "inline reads", "inline commits", "lock reasons"];
+export const LEADER_HEAD = [
+  "main thread µs",
+  "witness reads",
+  "inline reads",
+  "inline commits",
+  "lock reasons",
+];
 
 export async function leaderUsage(leader: NodeProcess): Promise<LeaderUsage> {
   const { processId } = leader;
@@ -32,6 +43,7 @@ export function leaderCells(rounds: readonly LeaderUsage[], calls: number): stri
   const reasons = REASONS.map((reason) => [reason, total(`transaction_locks_${reason}`)] as const);
   return [
     whole(total("mainUs") / calls),
+    (total("witness_reads") / calls).toFixed(2),
     (total("short_reads") / calls).toFixed(2),
     (total("short_writes") / calls).toFixed(2),
     reasons.flatMap(([reason, count]) => count > 0 ? `${reason} ${count}` : []).join(", "),

@@ -47,7 +47,10 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^tests\/scripts\/rebuild_outcomes_test\.ts$/, CI_TOGETHER],
   // These tests are quick, but they need Git, MinIO or other programs.
   [/^bench\/.*_test\.ts$/, CI_TOGETHER],
-  [/\/(dump_database|program_version|released_formats|object_store_contract)_test\.ts$/, CI_TOGETHER],
+  [
+    /\/(dump_database|program_version|released_formats|stored_forms|object_store_contract)_test\.ts$/,
+    CI_TOGETHER,
+  ],
   [/^(core|net)\/.*_test\.ts$/, BY_COST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|node|paper|scenarios)\/.*_test\.ts$/, BY_COST],
   [/^tests\/(guards|releases|scripts|sim|support)\/.*_test\.ts$/, BY_COST],

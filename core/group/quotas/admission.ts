@@ -36,7 +36,7 @@ interface TimedRequest {
  */
 export class Admission {
   /** Tells how long requests wait before the main thread starts them. */
-  intake: { readonly delayMs: Milliseconds } = { delayMs: 0 };
+  intake: { readonly delayMs: Milliseconds; readonly isFlooded?: boolean } = { delayMs: 0 };
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #pacer: RejectionPacer;
   /** The number of rejections that wait for their turn, by database. */

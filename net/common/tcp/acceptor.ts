@@ -57,6 +57,8 @@ const ACCEPT_RETRY_MS = 100;
  * one is closed. It has received its error, unless its handshake is still in progress.
  */
 const REJECTED_MAX = 64;
+/** Half of the operations that Deno completes in one turn. See `Intake`. */
+const ACCEPTS_MAX = 64;
 /** A crowded port accepts this many connections per event loop turn, so that responses can free their slots. */
 const CROWDED_ACCEPTS_MAX = 16;
 
@@ -158,7 +160,7 @@ export class Acceptor {
         if (this.#borrowed !== undefined) await this.#borrowed.reserve();
         if (this.#isStopping) socket.close();
         else this.#admit(socket);
-        // A burst is accepted without yielding, but each error must be sent before its connection is closed.
+        // Each error must be sent before its connection is closed.
         if (this.#rejected.size > REJECTED_MAX / 2) await setImmediate();
         else if (this.#shouldYield(count, socket.remoteAddr.hostname)) {
           // Unlike a timer, `setImmediate` can resume before the new sockets have been polled.
@@ -174,10 +176,13 @@ export class Acceptor {
     }
   }
 
-  /** A full port yields after every connection, so that its request is read before the next one can evict it. */
+  /**
+   * A burst is interrupted, so that its first requests do not all become ready at once. A full port yields after every
+   * connection, so that its request is read before the next one can evict it.
+   */
   #shouldYield(count: number, address: string): boolean {
     const slots = this.#slots;
-    if (slots.mayWait || !slots.isCrowded(address)) return false;
+    if (slots.mayWait || !slots.isCrowded(address)) return count % ACCEPTS_MAX === 0;
     return count % CROWDED_ACCEPTS_MAX === 0 ||
       slots.places.isFullAt(this.#options.connectionCountMax - CROWDED_ACCEPTS_MAX, address);
   }

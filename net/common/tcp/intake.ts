@@ -18,6 +18,8 @@ export interface EventLoop {
  * sync or a message from a peer. Nothing reports that, so the runtime gets to catch up after this many requests.
  */
 const UNCHECKED_MAX = 256;
+/** Catching up stops the clients for a moment, so it happens at most this often while requests are cheap. */
+const UNCHECKED_MS = 50;
 /** Responses take part of a full turn too, so only a turn with this few requests shows that the runtime has caught up. */
 const CALM_TURN = 8;
 /** This many turns read one request from every connection. The limit keeps exempt requests from starving the others. */
@@ -54,7 +56,9 @@ export class Intake {
   readonly #handshakes: (() => void)[] = [];
   /** The requests that have arrived since the runtime last caught up, or in this turn while it does. */
   #arrivedCount = 0;
-  #isFlooded = false;
+  #caughtUpMs: Milliseconds = -Infinity;
+  /** Whether new requests have to wait. */
+  isFlooded = false;
   /** How long the requests that are starting now have waited. */
   delayMs: Milliseconds = 0;
 
@@ -64,41 +68,48 @@ export class Intake {
 
   /** Call for a new connection, and for a request that must not wait. */
   count(): void {
-    if (++this.#arrivedCount > UNCHECKED_MAX && !this.#isFlooded) void this.#serveFlood();
+    if (++this.#arrivedCount <= UNCHECKED_MAX || this.isFlooded) return;
+    if (this.#loop.nowMs() - this.#caughtUpMs >= UNCHECKED_MS) void this.#serveFlood();
+    else this.#arrivedCount -= GROUP;
   }
 
   /** Call before starting a request that has been read. Returns a promise if it must wait for a later turn. */
   enter(): Promise<void> | undefined {
     this.count();
-    if (!this.#isFlooded) return undefined;
+    if (!this.isFlooded) return undefined;
     return new Promise((start) => this.#waiting.push({ sinceMs: this.#loop.nowMs(), start }));
   }
 
   /** Returns a promise if a refusal must wait, because its client's next request would add to the flood. */
   beforeRefusal(): Promise<void> | undefined {
-    return this.#isFlooded ? new Promise((send) => this.#refusals.push(send)) : undefined;
+    return this.isFlooded ? new Promise((send) => this.#refusals.push(send)) : undefined;
   }
 
   /** Returns a promise if a TLS handshake must wait. The newest goes first, since it may be a health check. */
   beforeHandshake(): Promise<void> | undefined {
     this.#arrivedCount += HANDSHAKE_COST;
     this.count();
-    if (!this.#isFlooded) return undefined;
+    if (!this.isFlooded) return undefined;
     if (this.#handshakes.length >= LIMITS.connectionCountMax) this.#handshakes.shift()!();
     return new Promise((start) => this.#handshakes.push(start));
   }
 
   async #serveFlood(): Promise<void> {
-    this.#isFlooded = true;
+    this.isFlooded = true;
+    const beganMs = this.#loop.nowMs();
+    await this.#catchUp();
+    const wasBehind = this.#loop.nowMs() - beganMs > BUSY_MS;
+    if (!wasBehind) { for (const { start } of this.#waiting.splice(0)) start(); }
     for (;;) {
-      await this.#catchUp();
       for (const send of this.#refusals.splice(0, 2 * GROUP)) send();
       for (const start of this.#handshakes.splice(-GROUP / HANDSHAKE_COST)) start();
-      await this.#startSome();
+      if (this.#waiting.length > 0) await this.#startSome();
       if (this.#waiting.length + this.#refusals.length + this.#handshakes.length === 0) break;
       await this.#loop.pause();
+      await this.#catchUp();
     }
-    [this.#isFlooded, this.#arrivedCount, this.delayMs] = [false, 0, 0];
+    [this.isFlooded, this.#arrivedCount, this.delayMs] = [false, 0, 0];
+    this.#caughtUpMs = wasBehind ? -Infinity : this.#loop.nowMs();
   }
 
   /** No waiting client can add a request, so the runtime soon completes everything that is ready. */

@@ -20,6 +20,7 @@ function start() {
     intake,
     arrive,
     state: () => ({ started, pauses, isWatching: complete !== undefined }),
+    pass: (ms: number) => void (nowMs += ms),
     async turn(count = 0): Promise<number> {
       arrive(count);
       const resolve = complete!;
@@ -43,11 +44,12 @@ Deno.test("Intake delays light load only for one turn in 256 requests", async ()
 });
 
 Deno.test("Intake starts nothing until the runtime has caught up, and then pauses between batches", async () => {
-  const { intake, arrive, turn, state } = start();
+  const { intake, arrive, turn, state, pass } = start();
   arrive(300);
+  pass(11);
   deepStrictEqual([await turn(128), await turn(9), await turn(8)], [256, 256, 256 + 32]);
   await turn();
-  deepStrictEqual([state().started, state().pauses, intake.delayMs], [256 + 64, 2, 32]);
+  deepStrictEqual([state().started, state().pauses, intake.delayMs], [256 + 64, 2, 43]);
   while (state().isWatching) await turn();
   deepStrictEqual([state().started, intake.delayMs], [445, 0]);
 });
@@ -75,4 +77,17 @@ Deno.test("Intake starts four TLS handshakes per batch in a flood, newest first"
   deepStrictEqual(waited, [34, 35, 36, 37]);
   while (state().isWatching) await turn();
   strictEqual(waited.length, 10);
+});
+
+Deno.test("Intake starts everything if the runtime catches up quickly, and then leaves cheap requests alone", async () => {
+  const { intake, arrive, turn, state, pass } = start();
+  arrive(300);
+  await turn(128);
+  deepStrictEqual([await turn(), state().pauses, intake.isFlooded], [428, 0, false]);
+  pass(-200);
+  for (let i = 0; i < 1_000; i++) intake.count();
+  strictEqual(intake.isFlooded, false);
+  pass(250);
+  arrive(32);
+  strictEqual(intake.isFlooded, true);
 });

@@ -46,13 +46,13 @@ export class ChangedRows {
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
   /** The columns that at least one update changed. */
   readonly updatedColumns = new Set<string>();
-  /** The keys of the deleted rows, if they are integers. */
-  readonly deletedIds = new Set<bigint>();
-  /** The parent IDs that the undo puts back into each foreign key column. */
-  readonly restoredIds: ReadonlyMap<string, Set<bigint>>;
   /** The name of the rowid, if it is neither a column nor the key. */
   rowidName: string | undefined;
   readonly #isUtf8: boolean;
+  /** The literals of the deleted rows' keys. */
+  readonly #deletedKeys: string[] = [];
+  /** The literals that the undo puts back into each foreign key column. */
+  readonly #restored: ReadonlyMap<string, Set<string>>;
   readonly #statements: Write[] = [];
   #pending = { printed: [] as string[], bound: [] as string[], params: [] as SqlParameter[], length: 0 };
 
@@ -61,18 +61,18 @@ export class ChangedRows {
     this.keys = keys;
     this.columns = columns;
     this.temporary = `temp.undo_rows_${number}`;
-    this.restoredIds = new Map(foreignKeys.map((name) => [name, new Set()]));
+    this.#restored = new Map(foreignKeys.map((name) => [name, new Set()]));
     this.#isUtf8 = isUtf8;
   }
 
   /** Returns the length of the SQL that the change needs. */
-  add({ op, key, old, new: now, rowid = {} }: StoredChange): number {
+  add({ op, key, old, new: now, rowid }: StoredChange): number {
     this.counts[op === "insert" ? "inserted" : op === "update" ? "updated" : "deleted"]++;
-    const [hiddenName, hidden = null] = Object.entries(rowid)[0] ?? [];
+    const [hiddenName, hidden = null] = rowid === undefined ? [] : Object.entries(rowid)[0]!;
     this.rowidName ??= hiddenName;
-    const rowOf = (row: Json | null): unknown[] =>
-      this.columns.map((name) => row === null ? null : row[name]);
-    const cells = [op, hidden, ...this.keys.map((name) => key[name]), ...rowOf(old), ...rowOf(now)];
+    const cells: unknown[] = [op, hidden];
+    for (const name of this.keys) cells.push(key[name]);
+    for (const row of [old, now]) for (const name of this.columns) cells.push(row && row[name]);
     const literals = cells.map((cell) => this.#literal(cell));
     if (op !== "insert") this.#noteRestored(op, literals.slice(2));
     const printed = `(${literals.join(",")})`;
@@ -82,16 +82,27 @@ export class ChangedRows {
       this.#flush();
     }
     const pending = this.#pending;
-    const bound = cells.map((cell, at) => {
+    const parameterCount = pending.params.length;
+    cells.forEach((cell, at) => {
       const value = parameterFor(cell, literals[at]!);
-      if (value === undefined) return literals[at];
+      if (value === undefined) return;
       pending.params.push(value);
-      return "?";
+      literals[at] = "?";
     });
     pending.printed.push(printed);
-    pending.bound.push(`(${bound.join(",")})`);
+    pending.bound.push(pending.params.length === parameterCount ? printed : `(${literals.join(",")})`);
     pending.length += printed.length;
     return printed.length;
+  }
+
+  /** Returns the keys of the deleted rows, if they are integers. */
+  deletedIds(): Set<bigint> {
+    return idsIn(this.#deletedKeys);
+  }
+
+  /** Returns the parent IDs that the undo puts back into a foreign key column. */
+  restoredIds(column: string): Set<bigint> {
+    return idsIn(this.#restored.get(column) ?? []);
   }
 
   /** Returns the statements that create and fill the temporary table. */
@@ -113,12 +124,12 @@ export class ChangedRows {
   /** @param literals the key, the old row and the new row */
   #noteRestored(op: "update" | "delete", literals: readonly string[]): void {
     const { keys, columns } = this;
-    if (op === "delete") addId(this.deletedIds, literals[0]!);
+    if (op === "delete") this.#deletedKeys.push(literals[0]!);
     columns.forEach((name, at) => {
       const [old, now] = [literals[keys.length + at]!, literals[keys.length + columns.length + at]];
       if (old === now) return;
       if (op === "update") this.updatedColumns.add(name);
-      addId(this.restoredIds.get(name), old);
+      this.#restored.get(name)?.add(old);
     });
   }
 
@@ -143,9 +154,13 @@ export class ChangedRows {
 }
 
 /** A foreign key also matches an ID that is stored as text or as a REAL. */
-function addId(ids: Set<bigint> | undefined, literal: string): void {
-  const digits = ids && /^'?(-?\d+)(?:\.0)?'?$/.exec(literal)?.[1];
-  if (digits !== undefined) ids?.add(BigInt(digits));
+function idsIn(literals: Iterable<string>): Set<bigint> {
+  const ids = new Set<bigint>();
+  for (const literal of literals) {
+    const digits = /^'?(-?\d+)(?:\.0)?'?$/.exec(literal)?.[1];
+    if (digits !== undefined) ids.add(BigInt(digits));
+  }
+  return ids;
 }
 
 function isInvalidText(cell: unknown): cell is { readonly text: unknown } {
@@ -155,6 +170,8 @@ function isInvalidText(cell: unknown): cell is { readonly text: unknown } {
 /** Returns undefined if the literal is as good. SQLite does not promise to parse a REAL to the last digit. */
 function parameterFor(cell: unknown, literal: string): SqlParameter | undefined {
   if (Number.isSafeInteger(cell) || isInvalidText(cell)) return undefined;
+  // A short blob is not worth decoding a second time.
+  if (literal.length <= LITERAL_LENGTH_MAX && literal.startsWith("x'")) return undefined;
   const value = decodeValue(cell);
   if (typeof value === "number") return value !== 0 && Number.isFinite(value) ? { real: value } : undefined;
   return literal.length > LITERAL_LENGTH_MAX ? value : undefined;

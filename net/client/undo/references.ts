@@ -86,7 +86,8 @@ export async function reissueChecks(
     const [source, id] = [`main.${quoteName(parent)}`, quoteName(parentRowid)];
     const parents = groups.find((group) => foldCase(group.table) === parent);
     for (const group of groups.filter((each) => each.table === table)) {
-      const ids = [...group.restoredIds.get(column) ?? []].filter((value) => !parents?.deletedIds.has(value));
+      const deleted = parents?.deletedIds();
+      const ids = [...group.restoredIds(column)].filter((value) => !deleted?.has(value));
       if (ids.length === 0) continue;
       const highest = ids.reduce((a, b) => a > b ? a : b);
       const print = fingerprint(await storedColumns(read, index, parent));

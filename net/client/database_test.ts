@@ -67,7 +67,7 @@ Deno.test("migrate() applies each migration once, in order", async () => {
   assert.equal(await db.migrate(MIGRATIONS), 1);
   calls(node);
   assert.equal(await db.migrate(MIGRATIONS), 0);
-  assert.deepEqual(calls(node), ["query", "query"], "nothing is written if no migration is pending");
+  assert.deepEqual(calls(node), ["query"], "nothing is written if no migration is pending");
   assert.equal(await db.migrate(MIGRATIONS.slice(0, 1)), 0, "an older program can run alongside a newer one");
   assert.deepEqual(node.rows("main", "SELECT text, city FROM note"), [{ text: "first", city: "Oslo" }]);
 });

@@ -237,9 +237,16 @@ export async function readApplied(
   options: MigrateOptions,
   mustExist: boolean,
 ): Promise<AppliedMigration[]> {
-  if (!await hasRow(db, { sql: FIND_MIGRATIONS }, options, mustExist)) return [];
   const now = { ...options, level: "linearizable", integers: "number" } as const;
-  return (await db.query<AppliedMigration>(SELECT_MIGRATIONS, [], now)).rows;
+  const select = async (): Promise<AppliedMigration[]> =>
+    (await db.query<AppliedMigration>(SELECT_MIGRATIONS, [], now)).rows;
+  // The table almost always exists, so looking for it first would double the number of requests.
+  try {
+    return await select();
+  } catch (error) {
+    if (!isWalraftError(error, "sql_error") && !isWalraftError(error, "database_not_found")) throw error;
+    return await hasRow(db, { sql: FIND_MIGRATIONS }, options, mustExist) ? await select() : [];
+  }
 }
 
 export function hasTable(

@@ -16,6 +16,11 @@ Deno.test("an applied migration may change only in its whitespace", () =>
     await rejects(db.migrate([sql, bound("a  b")]), /different SQL/);
   }));
 
+Deno.test("a migration history that cannot be read does not count as empty", () =>
+  ClientCluster.with(1, "CREATE TABLE applied_migration (a)", async ({ db }) => {
+    await rejects(db.migrate([]), /no such column: number/);
+  }));
+
 Deno.test("ON inside a migration's transaction does not override the foreignKeys option", async () => {
   for (const foreignKeys of ["off", "unchecked"] as const) {
     await ClientCluster.with(1, "CREATE TABLE p (id INTEGER PRIMARY KEY)", async ({ db }) => {

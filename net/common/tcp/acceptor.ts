@@ -1,6 +1,5 @@
 import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Milliseconds } from "../../../core/base/ids.ts";
-import type { Clock } from "../../../core/base/ports.ts";
 import { acceptNext } from "./accept_next.ts";
 import { type ByteStream, closeSocket } from "./byte_stream.ts";
 import type { Intake } from "./intake.ts";
@@ -22,7 +21,6 @@ export interface ServedConnection extends Placed {
 
 export interface AcceptorOptions extends TlsDemands, SlotLimits {
   readonly listener: Deno.TcpListener;
-  readonly clock: Clock;
   /** If set, the connection limit is borrowed as needed, and `connectionCountMax` is only reported. */
   readonly borrowPlaces?: BorrowPlaces | undefined;
   /** Undefined if the port is unencrypted. */
@@ -182,7 +180,7 @@ export class Acceptor {
    */
   #shouldYield(count: number, address: string): boolean {
     const slots = this.#slots;
-    if (slots.mayWait || !slots.isCrowded(address)) return count % ACCEPTS_MAX === 0;
+    if (slots.mayWait(address) || !slots.isCrowded(address)) return count % ACCEPTS_MAX === 0;
     return count % CROWDED_ACCEPTS_MAX === 0 ||
       slots.places.isFullAt(this.#options.connectionCountMax - CROWDED_ACCEPTS_MAX, address);
   }

@@ -52,6 +52,8 @@ export class Intake {
   readonly #loop: EventLoop;
   /** Oldest first. */
   readonly #waiting: Waiting[] = [];
+  /** These get half of each group, so that a few of them hardly wait, and many cannot starve the others. */
+  readonly #preferred: Waiting[] = [];
   readonly #refusals: (() => void)[] = [];
   readonly #handshakes: (() => void)[] = [];
   /** The requests that have arrived since the runtime last caught up, or in this turn while it does. */
@@ -73,11 +75,15 @@ export class Intake {
     else this.#arrivedCount -= GROUP;
   }
 
-  /** Call before starting a request that has been read. Returns a promise if it must wait for a later turn. */
-  enter(): Promise<void> | undefined {
+  /**
+   * Call before starting a request that has been read. Returns a promise if it must wait for a later turn.
+   * @param isPreferred whether the request may be a step of an open transaction
+   */
+  enter(isPreferred = false): Promise<void> | undefined {
     this.count();
     if (!this.isFlooded) return undefined;
-    return new Promise((start) => this.#waiting.push({ sinceMs: this.#loop.nowMs(), start }));
+    const queue = isPreferred ? this.#preferred : this.#waiting;
+    return new Promise((start) => queue.push({ sinceMs: this.#loop.nowMs(), start }));
   }
 
   /** Returns a promise if a refusal must wait, because its client's next request would add to the flood. */
@@ -99,12 +105,12 @@ export class Intake {
     const beganMs = this.#loop.nowMs();
     await this.#catchUp();
     const wasBehind = this.#loop.nowMs() - beganMs > BUSY_MS;
-    if (!wasBehind) { for (const { start } of this.#waiting.splice(0)) start(); }
+    if (!wasBehind) { for (const { start } of this.#take(Infinity)) start(); }
     for (;;) {
       for (const send of this.#refusals.splice(0, 2 * GROUP)) send();
       for (const start of this.#handshakes.splice(-GROUP / HANDSHAKE_COST)) start();
-      if (this.#waiting.length > 0) await this.#startSome();
-      if (this.#waiting.length + this.#refusals.length + this.#handshakes.length === 0) break;
+      await this.#startSome();
+      if (this.#waitingCount + this.#refusals.length + this.#handshakes.length === 0) break;
       await this.#loop.pause();
       await this.#catchUp();
     }
@@ -121,11 +127,21 @@ export class Intake {
     }
   }
 
+  get #waitingCount(): number {
+    return this.#waiting.length + this.#preferred.length;
+  }
+
+  #take(count: number): Waiting[] {
+    const preferred = this.#preferred.splice(0, Math.max(count / 2, count - this.#waiting.length));
+    return [...preferred, ...this.#waiting.splice(0, count - preferred.length)];
+  }
+
   async #startSome(): Promise<void> {
     const endMs = this.#loop.nowMs() + BUSY_MS;
-    while (this.#waiting.length > 0 && this.#loop.nowMs() < endMs) {
-      this.delayMs = this.#loop.nowMs() - this.#waiting[0]!.sinceMs;
-      for (const { start } of this.#waiting.splice(0, GROUP)) start();
+    while (this.#waitingCount > 0 && this.#loop.nowMs() < endMs) {
+      const group = this.#take(GROUP);
+      this.delayMs = this.#loop.nowMs() - group.reduce((ms, { sinceMs }) => Math.min(ms, sinceMs), Infinity);
+      for (const { start } of group) start();
       await this.#loop.endOfTurn();
     }
   }

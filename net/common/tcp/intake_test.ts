@@ -91,3 +91,13 @@ Deno.test("Intake starts everything if the runtime catches up quickly, and then 
   arrive(32);
   strictEqual(intake.isFlooded, true);
 });
+
+Deno.test("Intake gives preferred requests half of each group", async () => {
+  const { intake, arrive, turn, pass } = start();
+  arrive(400);
+  let preferred = 0;
+  for (let i = 0; i < 40; i++) intake.enter(true)!.then(() => preferred++);
+  pass(11);
+  await turn();
+  deepStrictEqual([await turn(), preferred], [256 + 16, 16]);
+});

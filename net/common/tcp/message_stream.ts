@@ -96,6 +96,10 @@ export class MessageStream<T> {
     return this.received(this.#takeMessage);
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** The protocol error that ended the stream. Undefined while the stream is open and after a plain disconnect. */
   get refusal(): MessageError | undefined {
     return this.#rejection;

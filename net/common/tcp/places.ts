@@ -18,10 +18,10 @@ export class Places {
   /** Maps each connection to its source address, in order of arrival. */
   readonly #taken = new Map<Placed, string>();
   readonly #countBySource = new Map<string, number>();
-  readonly #waiting: { readonly size: number };
+  readonly #waiting: Places | undefined;
 
   /** @param waiting the connections that may ask for a slot later */
-  constructor(countMax: number, waiting: { readonly size: number } = { size: 0 }) {
+  constructor(countMax: number, waiting?: Places) {
     this.#waiting = waiting;
     this.countMax = countMax;
   }
@@ -30,9 +30,13 @@ export class Places {
     return this.#taken.size;
   }
 
+  get hasWaiting(): boolean {
+    return (this.#waiting?.taken ?? 0) > 0;
+  }
+
   /** The smallest limit at which one more connection from any address needs no eviction. */
   get needed(): number {
-    return Math.ceil((this.#taken.size + this.#waiting.size + 1) / SOURCE_SHARE_MAX);
+    return Math.ceil((this.#taken.size + (this.#waiting?.taken ?? 0) + 1) / SOURCE_SHARE_MAX);
   }
 
   /** Whether a limit of `countMax` would leave no free slot for this address. */
@@ -41,13 +45,16 @@ export class Places {
       (this.#countBySource.get(sourceOf(address)) ?? 0) >= addressLimitOf(countMax);
   }
 
-  /** Returns whether a slot is available for this address, evicting another connection if necessary. */
-  makeSpaceFor(address: string): boolean {
+  /**
+   * Returns whether a slot is available for this address, evicting another connection if necessary.
+   * @param isSpared whether a connection must stay, although it is evictable
+   */
+  makeSpaceFor(address: string, isSpared?: (connection: Placed) => boolean): boolean {
     const source = sourceOf(address);
     const isShareTaken = (this.#countBySource.get(source) ?? 0) >= addressLimitOf(this.countMax);
     if (!isShareTaken && this.#taken.size < this.countMax) return true;
     for (const [connection, other] of this.#taken) {
-      if (!connection.isEvictable || isShareTaken && other !== source) continue;
+      if (!connection.isEvictable || isSpared?.(connection) || isShareTaken && other !== source) continue;
       this.leave(connection);
       connection.close();
       return true;
@@ -113,10 +120,13 @@ export class BorrowedPlaces {
     if (this.#places.needed > this.#places.countMax) await this.#resize();
   }
 
-  /** Returns slots if more than two blocks are unused. */
+  /** Returns slots if more than two blocks are unused, and borrows those that waiting connections lack. */
   trim(): void {
     const { needed, countMax } = this.#places;
-    if (this.#borrowing === undefined && countMax > needed + 2 * PLACES_BLOCK) void this.#resize();
+    const isShort = this.#places.hasWaiting && needed > countMax;
+    if (this.#borrowing === undefined && (isShort || countMax > needed + 2 * PLACES_BLOCK)) {
+      void this.#resize();
+    }
   }
 
   #resize(): Promise<void> {

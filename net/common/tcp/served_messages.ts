@@ -126,7 +126,10 @@ export abstract class ServedMessages<T> implements ServedConnection {
       const interruption = this.#interruption = new Interruption(this.#readNext, this.#isInterrupt);
       // Other requests may be waiting for this client's transaction to end.
       const turn = this.isInTransaction ? intake?.count() : intake?.enter();
-      if (turn !== undefined) await turn;
+      if (turn !== undefined) {
+        await turn;
+        if (stream.isClosed) return;
+      }
       let continues: boolean;
       try {
         continues = await this.serve(message, interruption);

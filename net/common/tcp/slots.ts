@@ -1,7 +1,10 @@
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { Clock } from "../../../core/base/ports.ts";
 import { addressLimitOf, type Placed, Places } from "./places.ts";
 import type { ReachedLimit } from "./reached_limit.ts";
 
 export interface SlotLimits {
+  readonly clock: Clock;
   readonly connectionCountMax: number;
   /** The part of `connectionCountMax` that keeps the port open while `onFull` takes effect. */
   readonly spareCount?: number | undefined;
@@ -25,6 +28,8 @@ export interface Slot {
   afterResponse(mayWait: boolean): boolean;
 }
 
+/** A client sends its first request within this time, unless it is stalled or means to occupy the slot. */
+const UNREAD_MS = 1_000;
 /** Without spare slots, this share of the ordinary ones is kept available. */
 const AVAILABLE_SHARE = 1 / 100;
 
@@ -35,15 +40,18 @@ const AVAILABLE_SHARE = 1 / 100;
 export class Slots {
   readonly places: Places;
   readonly #limits: SlotLimits;
-  readonly #waiting = new Set<Placed>();
+  readonly #waiting: Places;
+  /** The times at which connections got a slot without a request, because they could not wait. */
+  readonly #unreadSinceMs = new WeakMap<Placed, Milliseconds>();
 
   constructor(limits: SlotLimits) {
     this.#limits = limits;
+    this.#waiting = new Places(limits.waitingCountMax ?? 0);
     this.places = new Places(limits.connectionCountMax, this.#waiting);
   }
 
-  get mayWait(): boolean {
-    return this.#waiting.size < (this.#limits.waitingCountMax ?? 0);
+  mayWait(address: string): boolean {
+    return !this.#waiting.isFullAt(this.#waiting.countMax, address);
   }
 
   /** The limit that a connection has reached if it found no slot. */
@@ -69,43 +77,51 @@ export class Slots {
     address: string,
     open: (slot: Slot) => Connection,
   ): Connection | undefined {
-    const waits = this.mayWait;
+    const waits = this.mayWait(address);
     if (!waits && !this.#makeSpaceFor(address)) return undefined;
     let isEstablished = false;
     const slot = {
       isHeld: !waits,
       take: (): ReachedLimit | undefined => {
         if (slot.isHeld) return undefined;
-        if (!this.#makeSpaceFor(address)) return this.reachedLimit;
-        slot.isHeld = this.#waiting.delete(connection);
-        if (slot.isHeld) this.places.take(connection, address);
+        if (!this.#makeSpaceFor(address, (other) => this.#isUnread(other))) return this.reachedLimit;
+        this.#waiting.leave(connection);
+        this.places.take(connection, address);
+        slot.isHeld = true;
         isEstablished = !this.isCrowded(address);
         return undefined;
       },
       afterResponse: (mayWait: boolean): boolean => {
         if (!slot.isHeld || (isEstablished ||= !this.isCrowded(address))) return true;
-        if (!mayWait || !this.mayWait) return false;
+        if (!mayWait || !this.mayWait(address)) return false;
         this.places.leave(connection);
-        this.#waiting.add(connection);
+        this.#waiting.take(connection, address);
         slot.isHeld = false;
         return true;
       },
     };
     const connection = open(slot);
-    if (waits) this.#waiting.add(connection);
-    else this.places.take(connection, address);
+    if (waits) this.#waiting.take(connection, address);
+    else {
+      this.places.take(connection, address);
+      this.#unreadSinceMs.set(connection, this.#limits.clock.nowMs());
+    }
     return connection;
   }
 
   /** Call when a connection has ended. */
   leave(connection: Placed): void {
-    this.#waiting.delete(connection);
+    this.#waiting.leave(connection);
     this.places.leave(connection);
   }
 
-  #makeSpaceFor(address: string): boolean {
+  #isUnread(connection: Placed): boolean {
+    return this.#limits.clock.nowMs() - (this.#unreadSinceMs.get(connection) ?? -Infinity) < UNREAD_MS;
+  }
+
+  #makeSpaceFor(address: string, isSpared?: (connection: Placed) => boolean): boolean {
     const { connectionCountMax, spareCount = 0, onFull } = this.#limits;
     if (this.places.isFullAt(connectionCountMax - spareCount, address)) onFull?.();
-    return this.places.makeSpaceFor(address);
+    return this.places.makeSpaceFor(address, isSpared);
   }
 }

@@ -93,6 +93,8 @@ export class HttpConnection implements ServedConnection {
   #isDraining = false;
   #isUpgraded = false;
   #isAdmitted = false;
+  /** See `HttpResponse.continues`. */
+  #continues = false;
   #socket: ServedSocket | undefined;
   /** A client that repeats a request with other values often sends the same head, which is parsed only once. */
   #lastHead: RequestHead | undefined;
@@ -170,8 +172,10 @@ export class HttpConnection implements ServedConnection {
     const isProbe = request.isBodyRead && (head.path === "/readyz" || head.path === "/livez");
     const limit = isProbe ? undefined : this.#slot.take();
     const { intake } = this.#deps.metrics.memory;
-    const turn = isProbe || limit !== undefined ? intake?.count() : intake?.enter();
+    const turn = isProbe || limit !== undefined ? intake?.count() : intake?.enter(this.#continues);
     if (turn !== undefined) await turn;
+    if (io.isClosed) return false;
+    if (limit === undefined && !request.isBodyRead) io.enlarge();
     const result = limit === undefined ? this.#handle(request) : this.#deps.refusal(limit);
     // Start reading the next request now, in order to detect a client disconnect.
     if (request.isBodyRead && limit === undefined && (result instanceof Promise || isStream(result.body))) {
@@ -182,14 +186,15 @@ export class HttpConnection implements ServedConnection {
     const response = await result;
     if (response.upgrade !== undefined) {
       this.#isUpgraded = true;
-      await response.upgrade(new UpgradedIo(this.io));
+      await response.upgrade(new UpgradedIo(io, intake));
       return false;
     }
     if (response.status === 101) return await this.#serveCalls(request, response);
     const endsStream = head.version === "1.0" && isStream(response.body) &&
       response.body.length === undefined;
+    this.#continues = response.continues === true;
     const mayWait = io.bytes.length <= WAITING_BUFFER_BYTES && !isStream(response.body);
-    const isShed = this.#isShed() || !this.#slot.afterResponse(mayWait);
+    const isShed = this.#isShed() || !(this.#continues || this.#slot.afterResponse(mayWait));
     const closes = head.wantsClose || endsStream || isShed || this.#isDraining || !request.isBodyRead;
     const facts = { version: head.version, isHead: head.method === "HEAD", closes, date: this.#deps.date };
     await this.#send(response, facts, chargedDatabase(request));
@@ -213,7 +218,7 @@ export class HttpConnection implements ServedConnection {
   /** Serves a call socket in this process, whichever process accepted its handshake. */
   async #serveCalls(handshake: HttpRequest, { headers }: HttpResponse): Promise<false> {
     const { clock, metrics, limits: { idleMsMax } } = this.#deps;
-    const connection = new UpgradedIo(this.io);
+    const connection = new UpgradedIo(this.io, metrics.memory.intake);
     const head = ["HTTP/1.1 101 Switching Protocols", ...headers, "", ""].join("\r\n");
     await connection.write(new TextEncoder().encode(head));
     const socket = this.#socket = new ServedSocket(connection, handshake, {

@@ -13,7 +13,8 @@ type Phase = "idle" | "head" | "body" | "handling" | "writing" | "lingering";
 export class ReadExpired extends Error {}
 
 const DONE = Promise.resolve();
-const LINGER_CHUNK_BYTES = 64 * 1024;
+/** Discarded input is never read, so all connections share this buffer. */
+const DISCARDED = new Uint8Array(64 * 1024);
 const INITIAL_BUFFER_BYTES = 8 * 1024;
 
 /**
@@ -153,9 +154,8 @@ export class ConnectionIo {
     try {
       await this.#stream.closeWrite();
       await this.#reading;
-      const scratch = new Uint8Array(LINGER_CHUNK_BYTES);
       for (let dropped = 0; dropped < bytesMax && !this.hasEnded && !this.#isClosed;) {
-        dropped += await this.#readOnce(scratch);
+        dropped += await this.#readOnce(DISCARDED);
       }
     } catch {
       // The client has already disconnected.

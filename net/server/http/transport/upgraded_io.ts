@@ -1,4 +1,5 @@
 import { LIMITS } from "../../../../core/base/limits.ts";
+import type { Intake } from "../../../common/tcp/intake.ts";
 import type { ConnectionIo } from "./connection_io.ts";
 import type { UpgradedConnection } from "../http_message.ts";
 
@@ -11,16 +12,24 @@ const LINGER_MS = 2_000;
  */
 export class UpgradedIo implements UpgradedConnection {
   readonly #io: ConnectionIo;
+  readonly #intake: Intake | undefined;
 
-  constructor(io: ConnectionIo) {
+  constructor(io: ConnectionIo, intake?: Intake) {
+    this.#intake = intake;
     this.#io = io;
     io.enter("handling", Infinity);
+    io.enlarge();
   }
 
   async read(): Promise<Uint8Array | null> {
     const io = this.#io;
     if (io.start === io.end) await io.fill();
     if (io.start === io.end) return null;
+    const turn = this.#intake?.enter(true);
+    if (turn !== undefined) {
+      await turn;
+      if (io.isClosed) return null;
+    }
     const bytes = io.bytes.slice(io.start, io.end);
     io.start = io.end;
     return bytes;

@@ -52,7 +52,9 @@ const TASKS = {
     const blob = randomBytes(BLOB_BYTES);
     return async () => {
       for (let id = 0; id < count; id++) await db.put(id, blob.subarray(id));
-      for (let id = 0; id < count; id++) strictEqual(blob.compare((await db.get(id)).data, 0, undefined, id), 0);
+      for (let id = 0; id < count; id++) {
+        strictEqual(blob.compare((await db.get(id)).data, 0, undefined, id), 0);
+      }
     };
   },
 };

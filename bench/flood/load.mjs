@@ -25,7 +25,11 @@ async function work(connection, timeoutMs) {
   if (Math.random() >= writeShare) {
     return await connection.run(database, `SELECT * FROM ${table} WHERE id >= ${id} LIMIT 3`, timeoutMs);
   }
-  const outcome = await connection.run(database, `UPDATE ${table} SET stock = stock + 1 WHERE id = ${id}`, timeoutMs);
+  const outcome = await connection.run(
+    database,
+    `UPDATE ${table} SET stock = stock + 1 WHERE id = ${id}`,
+    timeoutMs,
+  );
   count(writes, outcome);
   return outcome;
 }
@@ -59,7 +63,9 @@ async function capacity(ms) {
   const endMs = now() + ms;
   let served = 0;
   await onConnections(16, Protocol, async (connection) => {
-    do if (await work(connection, 30_000) === "ok") served++; while (now() < endMs && !connection.socket.destroyed);
+    do if (await work(connection, 30_000) === "ok") served++; while (
+      now() < endMs && !connection.socket.destroyed
+    );
   });
   return served / ms * 1_000;
 }
@@ -120,9 +126,14 @@ const before = await capacity(seconds * 300);
 const quietConnection = new Protocol(target);
 const askQuiet = () => quietConnection.run("quiet", "SELECT * FROM items0 LIMIT 3", timeoutMs);
 await askQuiet();
-const askReady = (connection = new Http(target)) => connection.request("/readyz").finally(() => connection.socket.destroy());
+const askReady = (connection = new Http(target)) =>
+  connection.request("/readyz").finally(() => connection.socket.destroy());
 const endMs = now() + seconds * 1_000;
-const [result, quiet, ready] = await Promise.all([flood(before * factor, endMs), probe(endMs, askQuiet), probe(endMs, askReady)]);
+const [result, quiet, ready] = await Promise.all([
+  flood(before * factor, endMs),
+  probe(endMs, askQuiet),
+  probe(endMs, askReady),
+]);
 await sleep(Math.max(0, endMs + seconds * 300 - now()));
 const after = await capacity(seconds * 200);
 console.log(JSON.stringify({ before, after, ...result, quiet, ready, writes, stored: await storedWrites() }));

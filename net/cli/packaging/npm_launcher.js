@@ -258,7 +258,9 @@ if (process.platform === "win32") {
   );
 }
 // npm installs the package even if `engines` does not match.
-if (process.execve === undefined) fail(`Cannot run on Node.js ${process.versions.node}; install Node.js 26 or later`);
+if (process.execve === undefined) {
+  fail(`Cannot run on Node.js ${process.versions.node}; install Node.js 26 or later`);
+}
 const folder = cacheFolder();
 if (!fs.existsSync(LAUNCH)) build(folder);
 const launch = readLaunch();

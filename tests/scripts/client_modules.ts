@@ -48,7 +48,10 @@ const RELEASED_PATHS: readonly string[] = [
   "console/sql/script.ts",
 ];
 
-/** @param directory the source tree of release 0.6.0 or later */
+/**
+ * The modules load with this project's packages. Remove after 0.14 the entry in `deno.json` that redirects 0.13.0's croner.
+ * @param directory the source tree of release 0.6.0 or later
+ */
 export async function releasedModules(directory: string): Promise<ClientModules> {
   const modules = await Promise.all(RELEASED_PATHS.map((path) => import(`${directory}/net/${path}`)));
   return Object.assign({}, ...modules);

@@ -66,7 +66,7 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     await using b = await startStandby(cluster, "named", { directory: "named-b" });
     await using c = await startStandby(cluster, "named", { directory: "named-c" });
     await owner.stop();
-    const named = /standby: \S+named has mounted.*standby: \S+named-[bc] has mounted/s;
+    const named = /standby: \S+named has mounted.*standby: [^\n]*named-[bc] has mounted/s;
     await eventually(
       "the remaining standby names the new owner",
       () => Promise.resolve(named.test(b.log) || named.test(c.log)),

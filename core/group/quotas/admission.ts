@@ -16,7 +16,7 @@ const DATABASES_MIN = 8;
 const QUIET_FACTOR = 2;
 /** A database has no part in a flood if its requests have not overlapped for this long. */
 const QUIET_MS = 10_000;
-/** More databases than a port has connections cannot all have several requests at once. */
+/** A port has this many connections, so few floods involve more databases. */
 const OVERLAPS_MAX = 4_096;
 /** The errors of a request that ran out of time while it waited, as opposed to a slow statement. */
 const WAITING_CODES: ReadonlySet<ErrorCode> = new Set(["timeout", "commit_unknown", "no_quorum"]);
@@ -41,7 +41,7 @@ export class Admission {
   readonly #pacer: RejectionPacer;
   /** The number of rejections that wait for their turn, by database. */
   readonly #heldCounts = new Map<string, number>();
-  /** The last time in an overload at which a database had several requests at once. */
+  /** The last time in an overload at which a database had concurrent requests. */
   readonly #overlapsMs = new RecentMap<string, Milliseconds>(OVERLAPS_MAX);
   #lastOverlapMs: Milliseconds = -Infinity;
   readonly #node = new Backlog();
@@ -112,7 +112,7 @@ export class Admission {
     return overloaded(kind, "the node", this.#node.count);
   }
 
-  /** Whether this database's requests have recently come one at a time, unlike those of others. */
+  /** Whether other databases have recently had concurrent requests, and this one has not. */
   #isQuiet(database: string, nowMs: Milliseconds): boolean {
     const { query, write } = this.#databases;
     if (query.has(database) || write.has(database) || this.#heldCounts.has(database)) {

@@ -175,7 +175,7 @@ export class Acceptor {
   }
 
   /**
-   * A burst is interrupted, so that its first requests do not all become ready at once. A full port yields after every
+   * A burst is interrupted, so that its first requests do not all become ready together. A full port yields after every
    * connection, so that its request is read before the next one can evict it.
    */
   #shouldYield(count: number, address: string): boolean {

@@ -11,7 +11,7 @@ import { MODULE_TABLE } from "../../sql/procedures/built_in/modules.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { Driver } from "../driver.ts";
 import type { GroupCalls } from "../group_calls.ts";
-import { indexAt } from "./index_at.ts";
+import { indexAt, type SearchDeps } from "./index_at.ts";
 import { requireOwnPoint, requireOwnState } from "./arrival.ts";
 import { DataAge } from "./data_age.ts";
 import { FileView } from "./file_view.ts";
@@ -34,6 +34,7 @@ interface ReadPathDeps {
   readonly calls: GroupCalls;
   readonly clock: Clock;
   readonly log: Log;
+  readonly repair: SearchDeps["repair"];
   /** See `SnapshotInstall`. */
   readonly install: { readonly isChangingOver: boolean };
   /** Called when a request may start waiting, so that its timeout is enforced. */
@@ -412,10 +413,10 @@ export class ReadPath {
    * @throws NodeError if the client may not read the database that had this name at that time
    */
   async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
-    const { store, log, clock } = this.#deps;
+    const { store } = this.#deps;
     requireOwnPoint(store, name, asOf);
     if ("index" in asOf) await this.#requested(asOf.index, deadlineMs);
-    const index = "index" in asOf ? asOf.index : await indexAt(name, asOf.wallMs, store, log, clock);
+    const index = "index" in asOf ? asOf.index : await indexAt(name, asOf.wallMs, this.#deps);
     requireOwnState(store, name, asOf, store.findAt(name, index)?.namedAt(index));
     if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
     return index;

@@ -1,43 +1,30 @@
-import { setImmediate, setTimeout } from "node:timers/promises";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
-
-/** The ways to let the event loop run. */
-export interface EventLoop {
-  nowMs(): Milliseconds;
-  /** Resolves at the end of the current turn. */
-  endOfTurn(): Promise<void>;
-  /** Resolves once a turn has completed the operations that are ready, or as many as it can. */
-  completions(): Promise<void>;
-  /** Resolves after a short pause. Deno rarely asks the kernel for ready sockets unless it is idle. */
-  pause(): Promise<void>;
-}
+import { DENO_LOOP, type EventLoop } from "./event_loop.ts";
 
 /**
  * Deno completes about 128 operations per turn. If more are ready, some wait for seconds, and those can be the Raft log's
- * sync or a message from a peer. Nothing reports that, so the runtime gets to catch up after this many requests.
+ * sync or a message from a peer. Nothing reports that, so the runtime gets to catch up after a turn with this many requests.
  */
-const UNCHECKED_MAX = 256;
+const FULL_TURN = 64;
+/** Watching for the end of a turn has a cost, so it begins only after this many requests. */
+const UNWATCHED_MAX = 16;
 /** Catching up stops the clients for a moment, so it happens at most this often while requests are cheap. */
-const UNCHECKED_MS = 50;
-/** Responses take part of a full turn too, so only a turn with this few requests shows that the runtime has caught up. */
-const CALM_TURN = 8;
-/** This many turns read one request from every connection. The limit keeps exempt requests from starving the others. */
-const CATCH_UP_TURNS_MAX = 64;
+const UNCHECKED_MS = 100;
+/** Responses take part of a full turn too, so only a poll with this few requests shows that the runtime has caught up. */
+const CALM_POLL = 8;
+/** Successive turns take operations from opposite ends of a backlog, so one calm poll is not enough. */
+const CALM_POLLS_MIN = 2;
+/** This many polls read one request from every connection. The limit keeps exempt requests from starving the others. */
+const CATCH_UP_POLLS_MAX = 64;
 /** Waiting requests are started in groups of this size, with a look at the clock in between. */
 const GROUP = 32;
 /** A TLS handshake takes as long as this many requests. */
 const HANDSHAKE_COST = 8;
+/** This many handshakes take about as long as a batch of requests. Fewer would bury a health check under new arrivals. */
+const HANDSHAKE_GROUP = 16;
 /** In a flood, requests are started for this long before admitted work gets its turn. */
 const BUSY_MS = 10;
-
-const DENO_LOOP: EventLoop = {
-  nowMs: () => performance.now(),
-  endOfTurn: setImmediate,
-  // This is the cheapest operation that completes in the same queue as file and socket operations.
-  completions: () => crypto.subtle.digest("SHA-256", new Uint8Array()).then(() => setImmediate()),
-  pause: () => setTimeout(2),
-};
 
 interface Waiting {
   readonly sinceMs: Milliseconds;
@@ -56,8 +43,9 @@ export class Intake {
   readonly #preferred: Waiting[] = [];
   readonly #refusals: (() => void)[] = [];
   readonly #handshakes: (() => void)[] = [];
-  /** The requests that have arrived since the runtime last caught up, or in this turn while it does. */
+  /** The requests that have arrived since the last watched turn ended, or since the last poll began. */
   #arrivedCount = 0;
+  #isWatching = false;
   #caughtUpMs: Milliseconds = -Infinity;
   /** Whether new requests have to wait. */
   isFlooded = false;
@@ -70,9 +58,11 @@ export class Intake {
 
   /** Call for a new connection, and for a request that must not wait. */
   count(): void {
-    if (++this.#arrivedCount <= UNCHECKED_MAX || this.isFlooded) return;
+    if (++this.#arrivedCount <= UNWATCHED_MAX || this.isFlooded) return;
+    if (!this.#isWatching) void this.#watchTurn();
+    if (this.#arrivedCount <= UNWATCHED_MAX + FULL_TURN) return;
     if (this.#loop.nowMs() - this.#caughtUpMs >= UNCHECKED_MS) void this.#serveFlood();
-    else this.#arrivedCount -= GROUP;
+    else this.#arrivedCount = 0;
   }
 
   /**
@@ -100,6 +90,13 @@ export class Intake {
     return new Promise((start) => this.#handshakes.push(start));
   }
 
+  async #watchTurn(): Promise<void> {
+    this.#isWatching = true;
+    await this.#loop.endOfTurn();
+    this.#isWatching = false;
+    if (!this.isFlooded) this.#arrivedCount = 0;
+  }
+
   async #serveFlood(): Promise<void> {
     this.isFlooded = true;
     const beganMs = this.#loop.nowMs();
@@ -108,10 +105,9 @@ export class Intake {
     if (!wasBehind) { for (const { start } of this.#take(Infinity)) start(); }
     for (;;) {
       for (const send of this.#refusals.splice(0, 2 * GROUP)) send();
-      for (const start of this.#handshakes.splice(-GROUP / HANDSHAKE_COST)) start();
+      for (const start of this.#handshakes.splice(-HANDSHAKE_GROUP)) start();
       await this.#startSome();
       if (this.#waitingCount + this.#refusals.length + this.#handshakes.length === 0) break;
-      await this.#loop.pause();
       await this.#catchUp();
     }
     [this.isFlooded, this.#arrivedCount, this.delayMs] = [false, 0, 0];
@@ -120,10 +116,10 @@ export class Intake {
 
   /** No waiting client can add a request, so the runtime soon completes everything that is ready. */
   async #catchUp(): Promise<void> {
-    for (let turn = 0; turn < CATCH_UP_TURNS_MAX; turn++) {
+    for (let [count, calmCount] = [0, 0]; count < CATCH_UP_POLLS_MAX && calmCount < CALM_POLLS_MIN; count++) {
       this.#arrivedCount = 0;
-      await this.#loop.completions();
-      if (this.#arrivedCount <= CALM_TURN) return;
+      await this.#loop.poll();
+      calmCount = this.#arrivedCount <= CALM_POLL ? calmCount + 1 : 0;
     }
   }
 

@@ -19,8 +19,9 @@ export async function withServer(
   ) => Promise<void>,
   connectionCountMax = 100,
   engine: EngineName = "sqlite-wasm",
-  { inline, ...options }: Pick<MysqlServerOptions, "mysqlSnapshotIsolation"> & { inline?: InlineOptions } =
-    {},
+  { inline, ...options }: Pick<MysqlServerOptions, "mysqlSnapshotIsolation" | "memory"> & {
+    inline?: InlineOptions;
+  } = {},
 ): Promise<void> {
   await using wire = await WireNode.start({}, engine, inline);
   const events: unknown[] = [];

@@ -63,6 +63,13 @@ export abstract class ServedMessages<T> implements ServedConnection {
     return Promise.resolve(true);
   }
 
+  /** Reads a message of the handshake. It waits like a request, because a flood may consist of logins. */
+  protected async nextInHandshake(): Promise<T | undefined> {
+    const message = await this.stream.next();
+    await this.#deps.memory.intake?.enter();
+    return this.stream.isClosed ? undefined : message;
+  }
+
   /** Called after the connection closes, to roll back uncommitted work. */
   protected end(): Promise<void> {
     return Promise.resolve();

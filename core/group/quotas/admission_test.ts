@@ -2,6 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { NodeError } from "../../base/errors.ts";
+import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { Admission } from "./admission.ts";
 
 interface Waiting extends PromiseWithResolvers<void> {
@@ -92,6 +93,31 @@ Deno.test("a busy database causes no rejections for quiet ones", async () => {
   ok((await server.run(3_000, 10)).rejected > 0);
   server.admission.onConnectionsFull(384);
   for (let i = 0; i < 50; i++) ok(server.send("quiet") && server.send(`quiet-${i}`));
+});
+
+Deno.test("an overload spares the settings, and ends after its last rejection", async () => {
+  const server = new Server();
+  await server.run(4_000, 4, 20);
+  while (server.send("tenant-0"));
+  deepStrictEqual([server.send(SETTINGS_DATABASE), server.admission.isOverloaded], [true, true]);
+  await server.run(2_100, 0);
+  deepStrictEqual([server.send("tenant-0"), server.admission.isOverloaded], [true, false]);
+});
+
+Deno.test("only a request that waited for nearly all of its timeout starts an overload", async () => {
+  const cases = [["timeout", 899, false], ["statement_timeout", 1_000, false], [
+    "timeout",
+    900,
+    true,
+  ]] as const;
+  for (const [code, waitedMs, expected] of cases) {
+    const server = new Server();
+    server.send("main");
+    server.nowMs += waitedMs;
+    server.queue[0]!.reject(new NodeError(code, "Timed out"));
+    await Promise.resolve();
+    strictEqual(server.admission.isOverloaded, expected, `${code} after ${waitedMs} ms`);
+  }
 });
 
 Deno.test("a database that sends one request at a time is served during a flood on hundreds of others", async () => {

@@ -19,39 +19,70 @@ interface Target {
   readonly databaseId: DatabaseId | null;
 }
 
+/** Runs statements in one transaction. */
+type Run = (...texts: string[]) => Promise<WriteResponse>;
+
 /** Full-text indexes keep deleted words, and `sqlite_stat4` keeps samples of indexed values. */
 const TABLES_WITH_COPIES = `WITH shadows AS (SELECT name FROM pragma_table_list WHERE type = 'shadow')
-  SELECT name FROM pragma_table_list WHERE name = 'sqlite_stat4'
+  SELECT name, name || '_idx' IN shadows FROM pragma_table_list WHERE name = 'sqlite_stat4'
     OR (type = 'virtual' AND (name || '_idx' IN shadows OR name || '_segdir' IN shadows))`;
 /** Each round removes a thousand responses, so only clients that keep adding them at that rate reach this. */
 const ROUNDS_MAX = 100_000;
 
 /** @throws NodeError if the database accepts no SQL writes, for example because it is mounted */
 export async function requireRewritable(deps: RewriteDeps, target: Target): Promise<void> {
-  await write(deps, target, omitResponses(0, 0), true);
+  await write(deps, target, [omitResponses(0, 0)], true);
 }
 
 /** Returns the index from which the database has no trace of what was deleted before the call. */
 export async function rewriteDatabase(deps: RewriteDeps, target: Target): Promise<LogIndex> {
-  const run = (sql: string): Promise<WriteResponse> => write(deps, target, { sql, parameters: [] });
+  const run: Run = (...texts) => write(deps, target, texts.map((sql) => ({ sql, parameters: [] })));
   for (let fromMs: number | undefined = 0, round = 0; fromMs !== undefined; round++) {
     if (round === ROUNDS_MAX) throw new Error("responses are stored faster than they can be removed");
-    fromMs = oldestIn(await write(deps, target, omitResponses(fromMs, Number.MAX_SAFE_INTEGER)));
+    fromMs = oldestIn(await write(deps, target, [omitResponses(fromMs, Number.MAX_SAFE_INTEGER)]));
   }
-  for (const [table] of toRows<readonly [string]>((await run(TABLES_WITH_COPIES)).fields.bytes)) {
-    const name = quotedName(table);
-    await run(
-      table === "sqlite_stat4" ? `DELETE FROM ${name}` : `INSERT INTO ${name} (${name}) VALUES ('optimize')`,
-    );
+  const tables = toRows<readonly [string, 0 | 1]>((await run(TABLES_WITH_COPIES)).fields.bytes);
+  for (const [table, isFts5] of tables) {
+    if (isFts5) await purgeFts5(table, run);
+    else await run(table === "sqlite_stat4" ? `DELETE FROM ${table}` : commandFor(table, "optimize"));
   }
   const { index } = await run("VACUUM");
   return Math.min(index, changeIndexOf(deps.store.get(target.databaseId!) ?? replaced(target)));
 }
 
+/**
+ * FTS5 records a deletion by repeating the words, and discards that record only in a merge into its highest level.
+ * `optimize` can end on a lower level. The index is then rebuilt, unless that would change what a search finds.
+ */
+async function purgeFts5(table: string, run: Run): Promise<void> {
+  // The structure record ends in two zeros if its highest level is empty. The second format has no such deletions.
+  const mayKeepWords = `SELECT 1 FROM ${quotedName(`${table}_data`)}
+    WHERE id = 10 AND substr(block, -2) = x'0000' AND substr(block, 5, 4) <> x'ff000001'
+      AND EXISTS (SELECT 1 FROM ${quotedName(`${table}_idx`)})`;
+  const { fields } = await run(commandFor(table, "optimize"), mayKeepWords);
+  if (JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).results[1].rows.length === 0) return;
+  const name = quotedName(table);
+  const matchesContent = `INSERT INTO ${name} (${name}, rank) VALUES ('integrity-check', 1)`;
+  try {
+    await run(matchesContent, commandFor(table, "rebuild"));
+  } catch (error) {
+    if (!(error instanceof NodeError) || error.code !== "sql_error") throw error;
+    throw new Error(
+      `the full-text index ${table} may keep deleted words, and its content is missing or differs; ` +
+        "drop the index and create it again",
+      { cause: error },
+    );
+  }
+}
+
+function commandFor(table: string, command: string): string {
+  return `INSERT INTO ${quotedName(table)} (${quotedName(table)}) VALUES ('${command}')`;
+}
+
 function write(
   { clock, store, writes }: RewriteDeps,
   target: Target,
-  statement: { readonly sql: string; readonly parameters: string[] },
+  statements: readonly { readonly sql: string; readonly parameters: string[] }[],
   isDry = false,
 ): Promise<WriteResponse> {
   // The write is queued in the same turn, so it cannot reach a later database of that name.
@@ -59,13 +90,13 @@ function write(
   const timeoutMs = isDry ? LIMITS.requestMsDefault : LIMITS.requestMsMax;
   const request = {
     database: target.name,
-    statements: [statement],
+    statements,
     timeoutMs,
     mustExist: true,
     ...AS_ROWS,
   } as const;
   return writes.write(
-    { ...request, kind: "execute", ...isDry && { isDry } },
+    { ...request, kind: statements.length === 1 ? "execute" : "batch", ...isDry && { isDry } },
     clock.nowMs() + timeoutMs,
     false,
   );

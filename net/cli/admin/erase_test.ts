@@ -320,6 +320,37 @@ Deno.test("an empty database is erased, and so are the copies in a file that ano
   deepStrictEqual([code, await inBackup(), scene.inArchive()], [3, [], []], text);
 });
 
+Deno.test("an erasure removes the words that optimize keeps in a full-text index, or stops", async () => {
+  const indexes = [
+    ["", "", true],
+    [", content=doc", "", true],
+    [", content=doc", "INSERT INTO doc VALUES ('not indexed');", false],
+    [", content=''", "", false],
+  ] as const;
+  for (const [options, more, isErased] of indexes) {
+    await using scene = await start(1, { hasArchive: false });
+    const { cluster, db, run } = scene;
+    const words = (count: number): string => Array.from({ length: count }, (_, at) => `w${at}`).join(" ");
+    const text = `'${mark("word")} ${words(1_000)}'`;
+    const add = (id: number): string =>
+      `INSERT INTO f (rowid, note) SELECT rowid, note FROM doc WHERE rowid = ${id}`;
+    const optimize = "INSERT INTO f (f) VALUES ('optimize')";
+    const remove = options === ""
+      ? "DELETE FROM f WHERE rowid = 4"
+      : `INSERT INTO f (f, rowid, note) VALUES ('delete', 4, ${text})`;
+    // The last document is so large that FTS5 moves all segments to its level, and leaves the highest one empty.
+    await run(`CREATE TABLE doc (note); INSERT INTO doc VALUES ('a'), ('b'), ('${words(3_000)}'), (${text});
+      CREATE VIRTUAL TABLE f USING fts5(note${options});
+      ${add(4)}; ${add(1)}; ${optimize}; ${add(2)}; ${optimize}; ${remove}; ${add(3)};
+      ${more} DELETE FROM doc WHERE rowid = 4`);
+    const { code, text: report } = await scene.erase();
+    const found = await cluster.finish(db.query("SELECT rowid AS id FROM f('a OR b OR indexed')"));
+    deepStrictEqual(found.rows, [{ id: 1 }, { id: 2 }]);
+    if (isErased) deepStrictEqual([code, scene.inFiles()], [3, []], report);
+    else match(`${code} ${report}`, /^1 .*full-text index f may keep deleted words/s);
+  }
+});
+
 Deno.test("a stored erasure of this format is continued", async () => {
   await using scene = await start(1, { hasArchive: false });
   const { cluster, client } = scene;

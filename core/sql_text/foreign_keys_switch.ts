@@ -3,7 +3,8 @@ import { parsePragma } from "./pragma.ts";
 export const DEFER_FOREIGN_KEYS = "PRAGMA defer_foreign_keys = ON";
 
 /**
- * Fails if an interactive transaction has orphaned rows of existing tables since it first ran this statement.
+ * Fails if an interactive transaction has orphaned rows of existing tables since it first ran this statement. In a
+ * batch, it ends the check of the statements so far.
  */
 export const CHECK_ORPHANS = "PRAGMA walraft_foreign_keys = orphans";
 

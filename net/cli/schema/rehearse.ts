@@ -1,6 +1,7 @@
 /** Implements `migrate --dry-run` for one database. */
 import { LIMITS } from "../../../core/base/limits.ts";
 import { copyOf } from "../../../core/sql_text/copy_sources.ts";
+import { CHECK_ORPHANS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { SELECT_TRIGGERS, type StoredTrigger, TriggerWatch } from "../../../core/sql_text/lost_triggers.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { quotedName } from "../../../core/sql_text/table_references.ts";
@@ -61,7 +62,7 @@ export async function rehearse(
     if (losing !== undefined && (next === undefined || repeatable.includes(next))) {
       throw inFile(new Error(watch.problem), losing);
     }
-    script = [...script, ...RESET_SETTINGS, ...new Set(statements.flatMap(forget))];
+    script = [...script, ...RESET_SETTINGS, CHECK_ORPHANS, ...new Set(statements.flatMap(forget))];
   }
   return undefined;
 }

@@ -51,6 +51,9 @@ const SCHEMA = [
 const COPY = "CREATE TABLE q (id INTEGER PRIMARY KEY); INSERT INTO q SELECT * FROM p;";
 const REPLACE = "DROP TABLE p; ALTER TABLE q RENAME TO p;";
 const LOSE = "CREATE TABLE w (a); DROP TABLE watched; ALTER TABLE w RENAME TO watched";
+const OFF = "PRAGMA foreign_keys = OFF;";
+const FAMILY = "CREATE TABLE m (id INTEGER PRIMARY KEY); CREATE TABLE n (m REFERENCES m); " +
+  "INSERT INTO m VALUES (1); INSERT INTO n VALUES (1);";
 const CHILD_FIRST = "INSERT INTO d VALUES (2); INSERT INTO p VALUES (2)";
 
 /** Each case has two files, and the number of the one that fails. */
@@ -62,6 +65,9 @@ const CASES: readonly (readonly [string, string, 1 | 2 | undefined])[] = [
   ["PRAGMA defer_foreign_keys = ON; INSERT INTO p VALUES (3)", CHILD_FIRST, 2],
   ["PRAGMA foreign_keys = OFF; INSERT INTO p VALUES (3)", CHILD_FIRST, 2],
   ["PRAGMA foreign_keys = OFF; DELETE FROM p", "INSERT INTO p VALUES (1)", 1],
+  [`${OFF} ${FAMILY}`, `${OFF} DELETE FROM m`, 2],
+  [`${OFF} ${FAMILY} DELETE FROM m`, `${OFF} INSERT INTO m VALUES (2)`, undefined],
+  [`${OFF} INSERT INTO p VALUES (3)`, `${FAMILY} ${OFF} DELETE FROM m`, 2],
   ["CREATE TEMP TABLE s (a)", "CREATE TEMP TABLE s (b); INSERT INTO s (b) VALUES (1)", undefined],
   ["CREATE TEMP TABLE s (a)", "INSERT INTO s VALUES (1)", 2],
   ["BEGIN; INSERT INTO p VALUES (2); COMMIT", "BEGIN; INSERT INTO d VALUES (2); COMMIT", undefined],

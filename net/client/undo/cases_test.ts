@@ -91,6 +91,32 @@ const CASES: Readonly<Record<string, Case>> = {
     later: ["DELETE FROM customer WHERE id = 3", "INSERT INTO customer (name) VALUES ('another')"],
     refusal: /belong to other rows: ticket \(id = 3\)$/,
   },
+  "a reused parent ID in a generated column": {
+    schema: [
+      "CREATE TABLE g (id INTEGER PRIMARY KEY, doc, customer AS (doc ->> 0) REFERENCES customer)",
+      "INSERT INTO g VALUES (1, '[3]')",
+    ],
+    mistake: ["DELETE FROM g"],
+    later: ["DELETE FROM customer WHERE id = 3", "INSERT INTO customer (name) VALUES ('another')"],
+    refusal: /belong to other rows: g \(id = 1\)$/,
+  },
+  "a foreign key in a generated column": {
+    schema: [
+      "CREATE TABLE g (id INTEGER PRIMARY KEY, doc, customer AS (doc ->> 0) REFERENCES customer)",
+      "INSERT INTO g VALUES (1, '[3]'), (2, '[1]')",
+    ],
+    mistake: ["DELETE FROM g WHERE id = 1", "UPDATE g SET doc = '[2]'"],
+  },
+  "a parent whose column was renamed since": {
+    mistake: ["DELETE FROM ticket WHERE id = 1"],
+    later: ["ALTER TABLE customer RENAME name TO title"],
+    refusal: /definition of customer has changed/,
+  },
+  "a trigger that rolls back": {
+    schema: ["CREATE TRIGGER k BEFORE DELETE ON ticket BEGIN SELECT RAISE(ROLLBACK, 'tickets stay'); END"],
+    mistake: [NEW],
+    refusal: /tickets stay/,
+  },
   "an edited parent": {
     mistake: ["DELETE FROM ticket WHERE id = 1"],
     later: ["UPDATE customer SET name = 'A' WHERE id = 1"],
@@ -157,6 +183,20 @@ const CASES: Readonly<Record<string, Case>> = {
     mistake: [GONE, "INSERT INTO search (search) VALUES ('delete-all')"],
     refusal: /do not restore rows of search: search_docsize \(id = 3\), search_docsize \(id = 4\)$/,
   },
+  "a search index whose words were also replaced directly": {
+    schema: SEARCH,
+    mistake: [
+      GONE,
+      "INSERT INTO search (search, rowid, title) VALUES ('delete', 4, 'sofa')",
+      "INSERT INTO search (rowid, title) VALUES (4, 'bed')",
+    ],
+    refusal: /search would not match its content table/,
+  },
+  "a search index whose options were also changed": {
+    schema: SEARCH,
+    mistake: [GONE, "INSERT INTO search (search, rank) VALUES ('rank', 'bm25(2.0)')"],
+    refusal: /changed the options of search/,
+  },
   "a search index with its own text": { schema: OWN_TEXT, mistake: [GONE], later: [NEW] },
   "a search index whose text was also changed directly": {
     schema: OWN_TEXT,
@@ -177,6 +217,12 @@ const CASES: Readonly<Record<string, Case>> = {
     mistake: [GONE],
     later: ["ALTER TABLE ticket RENAME title TO old", "ALTER TABLE ticket ADD title"],
     refusal: /definition of ticket has changed/,
+  },
+  "a table that was renamed since, and whose name a new one has": {
+    schema: values("(1), (2)"),
+    mistake: ["DELETE FROM v WHERE x = 1"],
+    later: ["ALTER TABLE v RENAME TO last_year", values("")[0]!],
+    refusal: /v was renamed to last_year/,
   },
   "another table that was created since": { mistake: [GONE], later: ["CREATE TABLE z (x)"] },
   "a dropped table": { mistake: ["DROP TABLE ticket"], refusal: /changed the schema \(ticket\)/ },
@@ -205,6 +251,12 @@ const CASES: Readonly<Record<string, Case>> = {
       "REPLACE INTO s (rowid, k, v) VALUES (4, 'e', 5), (5, 'd', 4)",
     ],
     later: [NEW],
+  },
+  "a taken hidden rowid": {
+    schema: ["CREATE TABLE s (k TEXT PRIMARY KEY)", "INSERT INTO s VALUES ('a'), ('b'), ('c')"],
+    mistake: ["DELETE FROM s WHERE k > 'a'"],
+    later: ["INSERT INTO s VALUES ('d')"],
+    refusal: /rowids of deleted rows.*: s \(k = 'b', rowid = 2\)$/,
   },
   "a changed key, whose undo is a delete and an insert": {
     schema: [

@@ -18,8 +18,8 @@ export interface StoredChange {
 
 export interface TableFacts {
   readonly table: string;
-  /** Without the generated columns. */
-  readonly columns: readonly string[];
+  /** The columns that can be written. */
+  readonly stored: readonly string[];
   /** The columns that refer to a rowid. */
   readonly foreignKeys: readonly string[];
   readonly isUtf8: boolean;
@@ -40,7 +40,9 @@ const LITERAL_LENGTH_MAX = 1_024;
 export class ChangedRows {
   readonly table: string;
   readonly keys: readonly string[];
+  /** The stored columns, and then the generated ones that have a foreign key. */
   readonly columns: readonly string[];
+  readonly stored: readonly string[];
   /** The qualified name of the temporary table. */
   readonly temporary: string;
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
@@ -56,10 +58,11 @@ export class ChangedRows {
   readonly #statements: Write[] = [];
   #pending = { printed: [] as string[], bound: [] as string[], params: [] as SqlParameter[], length: 0 };
 
-  constructor({ table, columns, foreignKeys, isUtf8 }: TableFacts, keys: readonly string[], number: number) {
+  constructor({ table, stored, foreignKeys, isUtf8 }: TableFacts, keys: readonly string[], number: number) {
     this.table = table;
     this.keys = keys;
-    this.columns = columns;
+    this.columns = [...new Set([...stored, ...foreignKeys])];
+    this.stored = stored;
     this.temporary = `temp.undo_rows_${number}`;
     this.#restored = new Map(foreignKeys.map((name) => [name, new Set()]));
     this.#isUtf8 = isUtf8;
@@ -128,7 +131,7 @@ export class ChangedRows {
     columns.forEach((name, at) => {
       const [old, now] = [literals[keys.length + at]!, literals[keys.length + columns.length + at]];
       if (old === now) return;
-      if (op === "update") this.updatedColumns.add(name);
+      if (op === "update" && at < this.stored.length) this.updatedColumns.add(name);
       this.#restored.get(name)?.add(old);
     });
   }

@@ -14,10 +14,11 @@ import { orphanSteps, readReferences, type Reference, reissueChecks } from "./re
 import { ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
 import { firstDifference, hasKeyword, readerOf, readSchema, type Schema, storedColumns } from "./schema.ts";
+import { sequenceSteps } from "./sequences.ts";
 import type { Step } from "./steps.ts";
 import { suspensionSteps } from "./triggers.ts";
 import { selectTables, type UndoChoices } from "./undo_choices.ts";
-import { shadowSteps, shadowTables } from "./virtual_tables.ts";
+import { requireSameOptions, shadowSteps, shadowTables } from "./virtual_tables.ts";
 
 export interface UndoPlan {
   readonly entry: LogEntry;
@@ -53,7 +54,7 @@ export async function planUndo(
     level: "linearizable",
   });
   const current = Number(version) === schema.version ? schema : await readSchema(read, now);
-  const { tables } = selectTables(summary, schema, current, choices);
+  const { tables, isSelected } = selectTables(summary, schema, current, choices);
   const references = await readReferences(read, index);
   const groups = await readGroups(database, index, { tables, schema, references }, options);
   if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
@@ -64,6 +65,7 @@ export async function planUndo(
   const shadows = shadowTables(schema, virtual, summary.omitted);
   const source = { tables: shadows, schema, references, firstNumber: groups.length };
   const shadowGroups = await readGroups(database, index, source, options);
+  await requireSameOptions(read, index, shadows);
   const shadowChecks = shadowSteps(shadows, shadowGroups);
   const rows = groups.map((group) => new RowSteps(group));
   const orphans = orphanSteps(current === schema ? references : await readReferences(read, now), written);
@@ -78,7 +80,7 @@ export async function planUndo(
       problem: "the schema changed while the undo was being prepared",
     },
     ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true)),
-    ...await reissueChecks(read, index, schema, references, groups),
+    ...await reissueChecks(read, { index, now }, schema, references, groups),
     ...orphans.before,
     ...shadowChecks.before,
     ...triggers.before,
@@ -86,6 +88,7 @@ export async function planUndo(
     ...rows.flatMap((each) => each.deleteInserted()),
     ...rows.flatMap((each, at) => each.revertUpdated(hasConflictClause(groups[at]!))),
     ...rows.flatMap((each) => each.insertDeleted()),
+    ...summary.omitted.includes("sqlite_sequence") ? await sequenceSteps(read, index, isSelected) : [],
     ...triggers.after,
     ...rows.map((each) => each.requireRestored()),
     ...orphans.after,
@@ -125,11 +128,11 @@ async function readGroups(
   const groups = new Map<string, ChangedRows>();
   let length = 0;
   for (const { table } of tables) {
-    const columns = await storedColumns(readerOf(database, options), index, table);
+    const stored = await storedColumns(readerOf(database, options), index, table);
     const foreignKeys = references.flatMap((each) =>
       each.table === table && each.parentRowid ? each.column : []
     );
-    const facts = { table, columns, foreignKeys, isUtf8: schema.isUtf8 };
+    const facts = { table, stored, foreignKeys, isUtf8: schema.isUtf8 };
     for await (const changes of readChanges(database, index, table, options)) {
       for (const change of changes as unknown as StoredChange[]) {
         const keys = Object.keys(change.key);

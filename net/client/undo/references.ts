@@ -2,6 +2,7 @@
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
 import type { ChangedRows } from "./changed_rows.ts";
+import { redefined } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
 import { hasKeyword, type ReadAt, type Schema, storedColumns } from "./schema.ts";
 import type { Check, Step } from "./steps.ts";
@@ -68,11 +69,11 @@ export function orphanSteps(
 /**
  * Rejects the restored references whose parent ID may now belong to another row. SQLite issues an ID again only after
  * its row and all higher ones were deleted, so an unchanged row at or above the ID rules that out.
- * @param index the entry's index
+ * The entry is at `index`, and the current state at `now`.
  */
 export async function reissueChecks(
   read: ReadAt,
-  index: number,
+  { index, now }: { readonly index: number; readonly now: number },
   schema: Schema,
   references: readonly Reference[],
   groups: readonly ChangedRows[],
@@ -90,7 +91,12 @@ export async function reissueChecks(
       const ids = [...group.restoredIds(column)].filter((value) => !deleted?.has(value));
       if (ids.length === 0) continue;
       const highest = ids.reduce((a, b) => a > b ? a : b);
-      const print = fingerprint(await storedColumns(read, index, parent));
+      const [columns, current] = [
+        await storedColumns(read, index, parent),
+        await storedColumns(read, now, parent),
+      ];
+      if (columns.some((name) => !current.includes(name))) throw redefined(definition.name);
+      const print = fingerprint(columns);
       const nearest = (where: string): string =>
         `SELECT * FROM (SELECT ${id}, ${print} FROM ${source} WHERE ${where} LIMIT ${WITNESSES_MAX})`;
       const witnesses = await read(

@@ -16,3 +16,7 @@ export type Remedy =
 
 /** The remedy for a change that no option can undo. */
 export const ROLLBACK: readonly Remedy[] = [{ option: "rollback" }];
+
+export function redefined(name: string): UndoRefused {
+  return new UndoRefused(`the definition of ${name} has changed since`, ROLLBACK);
+}

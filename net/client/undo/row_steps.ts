@@ -65,24 +65,29 @@ export class RowSteps {
 
   /** A row that conflicts with a later one is not inserted, which `requireRestored` then reports. */
   insertDeleted(): Step[] {
-    const { temporary, table, keys, columns, rowidName, counts } = this.#rows;
+    const { temporary, table, keys, stored, rowidName, counts } = this.#rows;
     if (counts.deleted === 0) return [];
     const values = new Map<string, string>([
       ...keys.map((name, at) => [name, `u.k${at}`] as const),
-      ...columns.map((name, at) => [name, `u.o${at}`] as const),
+      ...stored.map((name, at) => [name, `u.o${at}`] as const),
     ]);
-    let order = "";
+    const isTaken = (match: string): string =>
+      `op = 'delete' AND EXISTS (SELECT 1 FROM ${this.#table} t WHERE ${match})`;
+    const checks = [
+      this.check(isTaken(this.#sameKey), `other rows of ${table} now have the keys of deleted rows`),
+    ];
     if (rowidName !== undefined) {
-      // If a later row has the hidden rowid, the restored row gets a new one, after the others have theirs.
-      const isTaken = `EXISTS (SELECT 1 FROM ${this.#table} t WHERE t.${quoteName(rowidName)} = u.hidden)`;
-      values.set(rowidName, `iif(${isTaken}, NULL, u.hidden)`);
-      order = ` ORDER BY ${isTaken}`;
+      values.set(rowidName, "u.hidden");
+      const label = rowLabel(table, [...keys, rowidName], [...keys.map((_, at) => `u.k${at}`), "u.hidden"]);
+      checks.push({
+        rows: `SELECT ${label} FROM ${temporary} u WHERE ${isTaken(`t.${quoteName(rowidName)} = u.hidden`)}`,
+        problem: `other rows of ${table} now have the rowids of deleted rows, and need new ones first`,
+      });
     }
-    const isKeyTaken = `op = 'delete' AND EXISTS (SELECT 1 FROM ${this.#table} t WHERE ${this.#sameKey})`;
-    return [this.check(isKeyTaken, `other rows of ${table} now have the keys of deleted rows`), {
+    return [...checks, {
       changesRows: true,
       sql: `INSERT INTO ${this.#table} (${[...values.keys()].map(quoteName).join(", ")}) ` +
-        `SELECT ${[...values.values()].join(", ")} FROM ${temporary} u WHERE op = 'delete'${order} ` +
+        `SELECT ${[...values.values()].join(", ")} FROM ${temporary} u WHERE op = 'delete' ` +
         "ON CONFLICT DO NOTHING",
     }];
   }

@@ -64,7 +64,10 @@ async function runSteps(tx: Transaction, { steps }: UndoPlan): Promise<Map<strin
   let violation: unknown;
   for (const step of steps) {
     if ("sql" in step) {
-      const failure = await write(tx, step);
+      const failure = await write(tx, step).catch((error) => {
+        if (step.refusal === undefined || !isWalraftError(error, "sql_error")) throw error;
+        throw new UndoRefused(step.refusal.problem, step.refusal.remedies);
+      });
       violation ??= failure;
       continue;
     }

@@ -55,7 +55,7 @@ Deno.test("runUndo() refuses after a conflicting write that followed the plan", 
     }
   }));
 
-Deno.test("an undo keeps hidden rowids that are free, and binds values that exceed a statement", () =>
+Deno.test("an undo restores hidden rowids once they are free, and binds values that exceed a statement", () =>
   withHistory(1, async ({ db }) => {
     await db.batch([
       "CREATE TABLE t (k TEXT PRIMARY KEY, v)",
@@ -63,9 +63,36 @@ Deno.test("an undo keeps hidden rowids that are free, and binds values that exce
     ]);
     const { index } = await db.execute("DELETE FROM t WHERE k IN ('b', 'd', 'e')");
     await db.execute("INSERT INTO t VALUES ('f', 6)");
+    await rejects(undo(db, index), /t \(k = 'd', rowid = 4\)$/);
+    await db.execute("UPDATE t SET rowid = 6 WHERE k = 'f'");
     await undo(db, index);
     const { rows } = await db.query("SELECT rowid || k || length(v) FROM t", [], { rows: "arrays" });
-    equal(rows.join(), "1a1,2b2200000,3c1,4f1,5e1,6d1");
+    equal(rows.join(), "1a1,2b2200000,3c1,4d1,5e1,6f1");
+  }));
+
+Deno.test("an undo restores an AUTOINCREMENT counter that the entry reset, and never lowers one", () =>
+  withHistory(1, async ({ client }) => {
+    const add = (count: number): string => `INSERT INTO T VALUES ${Array(count).fill("(NULL)").join()}`;
+    const cases = [
+      [["DELETE FROM t", "DELETE FROM sqlite_sequence"], [], 4],
+      [["DELETE FROM t", "UPDATE sqlite_sequence SET seq = 0"], [], 4],
+      [["INSERT INTO other VALUES (1)", "DELETE FROM sqlite_sequence"], [], 4],
+      [["DELETE FROM t", "DELETE FROM sqlite_sequence"], ["INSERT INTO t VALUES (8)"], 9],
+      [[add(2)], [], 6],
+    ] as const;
+    for (const [at, [mistake, later, next]] of cases.entries()) {
+      const db = client.database(`db${at}`);
+      await db.batch([
+        "CREATE TABLE T (id INTEGER PRIMARY KEY AUTOINCREMENT)",
+        "CREATE TABLE other (a)",
+        add(3),
+        "DELETE FROM t WHERE id = 3",
+      ]);
+      const { index } = await db.batch(mistake);
+      for (const sql of later) await db.execute(sql);
+      await undo(db, index);
+      equal((await db.execute(add(1))).lastInsertRowid, next, `case ${at}`);
+    }
   }));
 
 Deno.test("an undo skips foreign key actions in a database with concurrent transactions", () =>

@@ -9,6 +9,8 @@ export interface SchemaObject {
   /** The table that the object belongs to, in any letter case. */
   readonly table: string;
   readonly sql: string;
+  /** The object's row in `sqlite_schema` and its root page, which a rename keeps. */
+  readonly place: string;
 }
 
 export interface Schema {
@@ -31,8 +33,8 @@ export function readerOf(database: Database, options: CallOptions): ReadAt {
 export async function readSchema(read: ReadAt, index: number): Promise<Schema> {
   const objects = await read(
     index,
-    `SELECT iif(type = 'table' AND rootpage = 0, 'virtual', type), name, tbl_name, sql FROM sqlite_schema
-     WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*' ORDER BY rowid`,
+    `SELECT iif(type = 'table' AND rootpage = 0, 'virtual', type), name, tbl_name, sql, rowid || ' ' || rootpage
+     FROM sqlite_schema WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*' ORDER BY rowid`,
   );
   const [facts] = await read(
     index,
@@ -40,7 +42,9 @@ export async function readSchema(read: ReadAt, index: number): Promise<Schema> {
      FROM pragma_schema_version, pragma_user_version, pragma_application_id`,
   );
   return {
-    objects: objects.map(([type, name, table, sql]) => ({ type, name, table, sql }) as SchemaObject),
+    objects: objects.map(([type, name, table, sql, place]) =>
+      ({ type, name, table, sql, place }) as SchemaObject
+    ),
     version: Number(facts![0]),
     header: String(facts![1]),
     isUtf8: Number(facts![2]) === 1,

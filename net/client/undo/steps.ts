@@ -13,6 +13,8 @@ export interface Write {
   readonly changesRows?: boolean;
   /** Runs instead if `sql` violates a constraint, so that a later check can name the rows. */
   readonly lenient?: string;
+  /** Set if the statement is a check that fails with `sql_error`. */
+  readonly refusal?: Pick<Check, "problem" | "remedies">;
 }
 
 /** A query that returns a description of each row that prevents the undo. */

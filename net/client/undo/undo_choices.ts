@@ -1,7 +1,7 @@
 /** Applies the user's choices to the tables that an entry changed. */
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import type { EntrySummary, TableCounts } from "./log_entries.ts";
-import { ROLLBACK, UndoRefused } from "./refusal.ts";
+import { redefined, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { firstDifference, type Schema, type SchemaObject } from "./schema.ts";
 import { planTriggers } from "./triggers.ts";
 
@@ -25,6 +25,8 @@ export interface Selection {
   readonly written: ReadonlySet<string>;
   /** The selected virtual tables that triggers must restore, in lowercase. */
   readonly virtual: ReadonlySet<string>;
+  /** Whether the choices include a table, which is named in lowercase. */
+  readonly isSelected: (table: string) => boolean;
 }
 
 /** Chooses the tables to restore. */
@@ -50,8 +52,10 @@ export function selectTables(
   const own = ({ objects }: Schema): SchemaObject[] =>
     objects.filter(({ type, table }) => type !== "index" && names.has(foldCase(table)));
   const altered = firstDifference(own(schema), own(current));
-  if (altered !== undefined) {
-    throw new UndoRefused(`the definition of ${altered} has changed since`, ROLLBACK);
+  if (altered !== undefined) throw redefined(altered);
+  for (const { name, place } of own(schema).filter(({ type }) => type === "table")) {
+    const now = current.objects.find((each) => each.type === "table" && each.place === place)?.name ?? name;
+    if (now !== name) throw new UndoRefused(`the table ${name} was renamed to ${now} since`, ROLLBACK);
   }
   const { suspended, maintained } = planTriggers(current.objects, tables, { leave, restore });
   const unreadable = summary.omitted.find((table) =>
@@ -63,5 +67,5 @@ export function selectTables(
     throw new UndoRefused(reason, [{ option: "leave", table: unreadable }, ...ROLLBACK]);
   }
   const virtual = new Set([...maintained].filter(isSelected));
-  return { tables, suspended, written: new Set([...names, ...maintained]), virtual };
+  return { tables, suspended, written: new Set([...names, ...maintained]), virtual, isSelected };
 }

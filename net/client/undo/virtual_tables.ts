@@ -1,6 +1,7 @@
 /**
  * Checks that triggers reverse an entry's changes to virtual tables. They do not if the entry also wrote to one
  * directly, for example. An FTS5 index has an ordinary table with a row for each document, which can be compared.
+ * With external content, those rows have only lengths, so FTS5 also compares the words with the content table.
  */
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
@@ -8,13 +9,15 @@ import { quoteName } from "../../common/value_text.ts";
 import type { ChangedRows } from "./changed_rows.ts";
 import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
-import type { Schema } from "./schema.ts";
+import type { ReadAt, Schema } from "./schema.ts";
 import type { Step } from "./steps.ts";
 
 /** The table in which a full-text index stores the text or the length of each document. */
 export interface ShadowTable {
   readonly table: string;
   readonly owner: string;
+  /** Whether the entry may have changed words in the index that `table` does not show. */
+  readonly hidesWords: boolean;
 }
 
 /**
@@ -34,12 +37,28 @@ export function shadowTables(
     const table = `${owner}_${content === undefined ? "content" : "docsize"}`;
     // A contentless index has no text to compare, and no table that defines it.
     if (module === "fts5" && content !== "" && objects.some(({ name }) => name === table)) {
-      return { table, owner };
+      return { table, owner, hidesWords: content !== undefined && changed.includes(owner) };
     }
     if (!changed.includes(owner)) return [];
     const reason = `the rows of ${owner} cannot be checked, so a direct write to it would not be undone`;
     throw new UndoRefused(reason, remediesFor(owner));
   });
+}
+
+/** @throws UndoRefused if the entry set an option of one of the indexes, such as `rank` */
+export async function requireSameOptions(
+  read: ReadAt,
+  index: number,
+  shadows: readonly ShadowTable[],
+): Promise<void> {
+  for (const { owner } of shadows) {
+    // FTS5 sets the version itself.
+    const sql = `SELECT k, quote(v) FROM main.${
+      quoteName(`${owner}_config`)
+    } WHERE k <> 'version' ORDER BY k`;
+    if (JSON.stringify(await read(index - 1, sql)) === JSON.stringify(await read(index, sql))) continue;
+    throw new UndoRefused(`the entry changed the options of ${owner}`, remediesFor(owner));
+  }
 }
 
 /**
@@ -51,7 +70,7 @@ export function shadowSteps(
   groups: readonly ChangedRows[],
 ): { before: Step[]; after: Step[] } {
   const [before, after]: [Step[], Step[]] = [[], []];
-  for (const [at, { table, owner }] of shadows.entries()) {
+  for (const [at, { table, owner, hidesWords }] of shadows.entries()) {
     const remedies = remediesFor(owner);
     const group = groups.find((each) => each.table === table);
     if (group !== undefined) {
@@ -65,6 +84,11 @@ export function shadowSteps(
       rows: `SELECT ${count} || ' instead of ' || n FROM temp.undo_count_${at} WHERE n <> ${count}`,
       problem: `triggers would leave the wrong number of rows in ${owner}`,
       remedies,
+    });
+    if (!hidesWords) continue;
+    after.push({
+      sql: `INSERT INTO main.${quoteName(owner)} (${quoteName(owner)}, rank) VALUES ('integrity-check', 1)`,
+      refusal: { problem: `the words in ${owner} would not match its content table`, remedies },
     });
   }
   return { before, after };

@@ -50,17 +50,25 @@ export async function rewriteDatabase(deps: RewriteDeps, target: Target): Promis
   return Math.min(index, changeIndexOf(deps.store.get(target.databaseId!) ?? replaced(target)));
 }
 
-/**
- * FTS5 records a deletion by repeating the words, and discards that record only in a merge into its highest level.
- * `optimize` can end on a lower level. The index is then rebuilt, unless that would change what a search finds.
- */
+/** Merges an FTS5 index. If that may have kept deleted words, it is rebuilt, unless a search would then differ. */
 async function purgeFts5(table: string, run: Run): Promise<void> {
-  // The structure record ends in two zeros if its highest level is empty. The second format has no such deletions.
-  const mayKeepWords = `SELECT 1 FROM ${quotedName(`${table}_data`)}
+  const shadow = (suffix: string): string => `main.${quotedName(`${table}_${suffix}`)}`;
+  // A deletion's record repeats the words, and only a merge into the highest level discards it. The structure record
+  // ends in two zeros if that level is empty. Its second format is for indexes without such records.
+  const mayHaveDeletions = `SELECT 1 FROM ${shadow("data")}
     WHERE id = 10 AND substr(block, -2) = x'0000' AND substr(block, 5, 4) <> x'ff000001'
-      AND EXISTS (SELECT 1 FROM ${quotedName(`${table}_idx`)})`;
-  const { fields } = await run(commandFor(table, "optimize"), mayKeepWords);
-  if (JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).results[1].rows.length === 0) return;
+      AND EXISTS (SELECT 1 FROM ${shadow("idx")})`;
+  // A page's key is the beginning of its first word. Before SQLite 3.55, `secure-delete` (version 5) kept it.
+  const hasDeletedKey = `SELECT 1
+    FROM (SELECT CAST(substr(term, 2) AS TEXT) AS start FROM ${shadow("idx")} WHERE length(term) > 1)
+    WHERE (SELECT v FROM ${shadow("config")} WHERE k = 'version') > 4
+      AND NOT EXISTS (SELECT 1 FROM temp.words WHERE term >= start AND term < start || x'ff')`;
+  const { fields } = await run(
+    commandFor(table, "optimize"),
+    `CREATE VIRTUAL TABLE temp.words USING fts5vocab(main, ${quotedName(table)}, row)`,
+    `${mayHaveDeletions} UNION ALL ${hasDeletedKey} LIMIT 1`,
+  );
+  if (JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).results[2].rows.length === 0) return;
   const name = quotedName(table);
   const matchesContent = `INSERT INTO ${name} (${name}, rank) VALUES ('integrity-check', 1)`;
   try {

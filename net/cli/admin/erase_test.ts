@@ -351,6 +351,22 @@ Deno.test("an erasure removes the words that optimize keeps in a full-text index
   }
 });
 
+Deno.test("an erasure removes a word that secure-delete kept as a page's key before SQLite 3.55", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  // Each word differs from the next only at its end, so a page's key is a whole word.
+  const words = Array.from({ length: 9 }, (_, at) => `('${mark("word")}${at}')`);
+  const path = await Deno.makeTempFile();
+  const native = new DatabaseSync(path);
+  native.exec(`CREATE VIRTUAL TABLE words USING fts5(note);
+    INSERT INTO words (words, rank) VALUES ('secure-delete', 1), ('pgsz', 64);
+    INSERT INTO words VALUES ${words}, ('r'); DELETE FROM words WHERE note <> 'r'`);
+  native.close();
+  await scene.cluster.finish(scene.db.restore(await Deno.readFile(path)));
+  await Deno.remove(path);
+  const { code, text } = await scene.erase();
+  deepStrictEqual([code, scene.inFiles()], [3, []], text);
+});
+
 Deno.test("a stored erasure of this format is continued", async () => {
   await using scene = await start(1, { hasArchive: false });
   const { cluster, client } = scene;

@@ -25,7 +25,7 @@ type Run = (...texts: string[]) => Promise<WriteResponse>;
 /** Full-text indexes keep deleted words, and `sqlite_stat4` keeps samples of indexed values. */
 const TABLES_WITH_COPIES = `WITH shadows AS (SELECT name FROM pragma_table_list WHERE type = 'shadow')
   SELECT name, name || '_idx' IN shadows FROM pragma_table_list WHERE name = 'sqlite_stat4'
-    OR (type = 'virtual' AND (name || '_idx' IN shadows OR name || '_segdir' IN shadows))`;
+    OR (type = 'virtual' AND (name || '_idx' IN shadows OR name || '_segdir' IN (SELECT name FROM sqlite_schema)))`;
 /** Each round removes a thousand responses, so only clients that keep adding them at that rate reach this. */
 const ROUNDS_MAX = 100_000;
 
@@ -44,7 +44,8 @@ export async function rewriteDatabase(deps: RewriteDeps, target: Target): Promis
   const tables = toRows<readonly [string, 0 | 1]>((await run(TABLES_WITH_COPIES)).fields.bytes);
   for (const [table, isFts5] of tables) {
     if (isFts5) await purgeFts5(table, run);
-    else await run(table === "sqlite_stat4" ? `DELETE FROM ${table}` : commandFor(table, "optimize"));
+    else if (table === "sqlite_stat4") await run(`DELETE FROM ${table}`);
+    else await purgeFts4(table, run);
   }
   const { index } = await run("VACUUM");
   return Math.min(index, changeIndexOf(deps.store.get(target.databaseId!) ?? replaced(target)));
@@ -78,6 +79,20 @@ async function purgeFts5(table: string, run: Run): Promise<void> {
     throw new Error(
       `the full-text index ${table} may keep deleted words, and its content is missing or differs; ` +
         "drop the index and create it again",
+      { cause: error },
+    );
+  }
+}
+
+/** A restored file can have an FTS3 or FTS4 index, although the engine may lack that module. */
+async function purgeFts4(table: string, run: Run): Promise<void> {
+  try {
+    await run(commandFor(table, "optimize"));
+  } catch (error) {
+    if (!(error instanceof NodeError) || error.code !== "sql_error") throw error;
+    throw new Error(
+      `the full-text index ${table} may keep deleted words, and cannot be merged; ` +
+        "convert it to FTS5 in a backup, and restore that with --replace",
       { cause: error },
     );
   }

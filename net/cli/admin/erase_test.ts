@@ -367,6 +367,19 @@ Deno.test("an erasure removes a word that secure-delete kept as a page's key bef
   deepStrictEqual([code, scene.inFiles()], [3, []], text);
 });
 
+Deno.test("an erasure stops at a restored FTS4 index, which the engine cannot merge", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  const path = await Deno.makeTempFile();
+  const native = new DatabaseSync(path);
+  native.exec(`CREATE VIRTUAL TABLE words USING fts4(note);
+    INSERT INTO words VALUES ('${mark("word")}'), ('r'); DELETE FROM words WHERE note <> 'r'`);
+  native.close();
+  await scene.cluster.finish(scene.db.restore(await Deno.readFile(path)));
+  await Deno.remove(path);
+  const { code, text } = await scene.erase();
+  match(`${code} ${text}`, /^1 .*full-text index words may keep deleted words/s);
+});
+
 Deno.test("a stored erasure of this format is continued", async () => {
   await using scene = await start(1, { hasArchive: false });
   const { cluster, client } = scene;

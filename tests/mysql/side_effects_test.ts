@@ -13,6 +13,8 @@ const RUNS = [
   ["letter_case.sql", "sqlite-wasm", 0],
   ["letter_case.sql", "wa-sqlite", 0],
   ["conversions.sql", "sqlite-wasm", 0],
+  ["trigger_rules.sql", "sqlite-wasm", 0],
+  ["trigger_rules.sql", "wa-sqlite", 0],
   ["accents.sql", "sqlite-wasm", 0],
 ] as const;
 

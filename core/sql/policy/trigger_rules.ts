@@ -1,10 +1,11 @@
 /**
  * Decides which triggers a write with `hasMysqlRules` fires. In MySQL, foreign key actions fire no triggers, REPLACE
  * fires delete triggers, and ON UPDATE CURRENT_TIMESTAMP skips a column that the statement assigns. The decision is
- * made per statement, so a trigger that the statement also fires directly still fires for its foreign key actions.
+ * made per statement, so a statement fails if a foreign key action reaches a trigger that it can also fire directly.
  */
 import { eventOf, GUARD, type StoredTrigger, timestampOf } from "../../sql_text/mysql_triggers.ts";
 import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
+import { quotedName } from "../../sql_text/table_references.ts";
 import { rejected } from "../sql_errors.ts";
 import type { RowAccess, SkippedTriggers } from "./statement_policy.ts";
 
@@ -12,7 +13,24 @@ export interface TriggerPlan {
   readonly skipped: SkippedTriggers;
   /** Whether `recursive_triggers` must be on, because SQLite fires delete triggers for REPLACE only then. */
   readonly isRecursive: boolean;
+  /** The definitions of temporary triggers, after their names, that must exist while the statement runs. */
+  readonly watches: readonly string[];
 }
+
+/** A foreign key. Its column names are listed in the same order. */
+export interface ChildKey {
+  readonly parent: string;
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  readonly onDelete: string;
+  readonly onUpdate: string;
+}
+
+/** Returns a table's `ChildKey`s as one JSON array. */
+export const CHILD_KEYS = `SELECT json_group_array(json(key)) FROM (SELECT json_object('parent', "table",
+    'from', json_group_array("from"), 'onDelete', on_delete, 'onUpdate', on_update, 'to', json_group_array(
+      coalesce("to", (SELECT p.name FROM pragma_table_info(f."table", 'main') p WHERE p.pk = f.seq + 1), ''))) AS key
+  FROM pragma_foreign_key_list(?1, 'main') f GROUP BY id)`;
 
 interface Trigger extends StoredTrigger {
   /** The table's name in lowercase. */
@@ -26,8 +44,13 @@ export class TriggerRules {
   readonly #triggers: readonly Trigger[];
   /** Whether any trigger follows MySQL's rules. */
   readonly isNeeded: boolean;
+  readonly #keysOf: (table: string) => readonly ChildKey[];
 
-  constructor(triggers: readonly (StoredTrigger & { readonly table: string })[]) {
+  constructor(
+    triggers: readonly (StoredTrigger & { readonly table: string })[],
+    keysOf: (table: string) => readonly ChildKey[],
+  ) {
+    this.#keysOf = keysOf;
     this.#triggers = triggers.map((each) => ({
       ...each,
       table: foldCase(each.table),
@@ -79,16 +102,62 @@ export class TriggerRules {
       followsMysql(trigger) && !fired.has(trigger) &&
       writes.some(({ table, event }) => event === trigger.event && foldCase(table) === trigger.table)
     );
-    if (skipped.length === 0 && !isRecursive) return undefined;
+    // A statement that changes only one table has no foreign key action that `watchesOf` covers.
+    const watches = tables.size === 1
+      ? []
+      : [...fired].filter(followsMysql).flatMap((trigger) => this.#watchesOf(trigger, writes));
+    if (skipped.length === 0 && !isRecursive && watches.length === 0) return undefined;
     return {
       skipped: new Map(skipped.map(({ name, hasGuard }) => [name, hasGuard ? "guard" : "columns"])),
       isRecursive,
+      watches: [...new Set(watches)],
     };
+  }
+
+  /**
+   * Returns triggers that fail the statement if a foreign key action would fire `trigger`. An action runs after the
+   * referenced key is gone, which distinguishes its rows from those that a statement changes directly.
+   */
+  #watchesOf({ table, event }: Trigger, writes: readonly RowAccess[]): readonly string[] {
+    const actions = writes.filter((write, at) =>
+      at > 0 && write.trigger === "" && write.event === event && foldCase(write.table) === table
+    );
+    if (actions.length === 0) return [];
+    return this.#keysOf(table).filter(({ parent, from, to, onDelete, onUpdate }) => {
+      const has = (names: readonly string[], { column }: RowAccess): boolean =>
+        names.some((name) => foldCase(name) === foldCase(column));
+      const changes = writes.filter((write) => foldCase(write.table) === foldCase(parent));
+      // The MySQL protocol checks a statement's actions within its own table.
+      if (foldCase(parent) === table && foldCase(writes[0]!.table) === table) return false;
+      // An INSERT may replace the referenced row.
+      const deletes = changes.some((write) => write.event !== "UPDATE");
+      if (event === "DELETE") return deletes && onDelete === "CASCADE";
+      return actions.some((write) => has(from, write)) &&
+        ((deletes && onDelete.startsWith("SET")) ||
+          (/^(?:SET|CASCADE)/.test(onUpdate) && changes.some((write) => has(to, write))));
+    }).map((key) => watchOf(table, event, key));
   }
 }
 
+function watchOf(table: string, event: string, { parent, from, to }: ChildKey): string {
+  const old = from.map((name) => `OLD.${quotedName(name)}`);
+  const message =
+    `MySQL error 1235 (42000): A foreign key action would fire a trigger or ON UPDATE clause of ${table}, which ` +
+    `this statement can also fire directly; first delete or update the rows of ${table} that refer to ${parent}`;
+  return `BEFORE ${event === "DELETE" ? event : `UPDATE OF ${from.map(quotedName)}`} ON main.${
+    quotedName(table)
+  } ` +
+    `WHEN ${old.join(" NOTNULL AND ")} NOTNULL AND NOT EXISTS (SELECT 1 FROM main.${
+      quotedName(parent)
+    } AS parent ` +
+    `WHERE (${to.map(quotedName)}) = (${old})) BEGIN SELECT RAISE(ABORT, '${
+      message.replaceAll("'", "''")
+    }'); END`;
+}
+
 export function isSamePlan(one: TriggerPlan | undefined, other: TriggerPlan | undefined): boolean {
-  const namesOf = (plan: TriggerPlan | undefined): string => JSON.stringify([...plan?.skipped.keys() ?? []]);
+  const namesOf = (plan: TriggerPlan | undefined): string =>
+    JSON.stringify([[...plan?.skipped.keys() ?? []], plan?.watches ?? []]);
   return one === other || (one?.isRecursive === other?.isRecursive && namesOf(one) === namesOf(other));
 }
 

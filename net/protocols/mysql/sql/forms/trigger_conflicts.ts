@@ -1,11 +1,14 @@
 /**
  * SQLite applies a statement's OR REPLACE or OR IGNORE to the writes of its triggers too. A trigger would then overwrite
- * or skip a duplicate row, where MySQL fails.
+ * or skip a row, where MySQL fails. Triggers since 0.14 reject duplicates and NULL themselves, but not a failed check.
  */
 import { eventOf } from "../../../../../core/sql_text/mysql_triggers.ts";
 import { foldCase, nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
 import { unsupported } from "../../failure.ts";
+import { isOfType } from "../definition/implied_values.ts";
+import { isHidden } from "../definition/marker.ts";
 import { noteOf } from "../definition/notes.ts";
+import { tableText } from "../definition/table_text.ts";
 import { made } from "../grammar/statement.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 import type { Column, TableFacts } from "../table_facts.ts";
@@ -15,12 +18,13 @@ import { sqlName } from "./key_lookups.ts";
 interface Write {
   readonly table: string;
   readonly events: readonly string[];
+  readonly replaces?: boolean;
   /** Whether it may give the column a value that the statement does not check for duplicates itself. */
   readonly sets: (column: Column, position: number) => boolean;
 }
 
 /**
- * Rejects a statement whose triggers, or the triggers that they fire, may write a duplicate key.
+ * Rejects a statement whose triggers, or the triggers that they fire, may write a duplicate key or ignore a check.
  * @param verb the SQLite statement's first words, such as `INSERT OR IGNORE`
  */
 export function requireOwnConflicts(
@@ -29,7 +33,7 @@ export function requireOwnConflicts(
   facts: TableFacts,
 ): void {
   const form = /(?:REPLACE|IGNORE)$/.exec(verb)?.[0];
-  if (form === undefined || writer.isDefinition) return;
+  if (form === undefined || writer.isStored) return;
   const database = made("sqlite", sqlName(writer.database ?? writer.facts.database));
   const seen = new Set<string>();
   const visit = ({ schema }: TableFacts, events: readonly string[]): void => {
@@ -37,16 +41,18 @@ export function requireOwnConflicts(
       // Triggers from other protocols keep SQLite's rules.
       if (type !== "trigger" || !noteOf(sql) || !events.includes(eventOf(sql)) || seen.has(name)) continue;
       seen.add(name);
-      for (const { table, events: fired, sets } of writesOf(sql)) {
+      for (const { table, events: fired, replaces, sets } of writesOf(sql)) {
         // A write to the trigger's own table implements SET NEW.
         if (table === foldCase(schema[0]!.name)) continue;
         const target = writer.tableFacts({ database, table: made("sqlite", sqlName(table)) });
         const mayRepeat = [...target.keys, ...target.functionalKeys ?? []].some(({ parts }) =>
           parts.some(({ column }) => sets(column, target.columns.indexOf(column)))
         );
-        if (mayRepeat) {
+        const maySkip = form === "IGNORE" && (replaces || (fired[0] !== "DELETE" && hasChecks(target)));
+        if (maySkip || (mayRepeat && !writer.isDefinition)) {
+          const what = replaces ? "replaces rows" : maySkip ? "must pass a check" : "writes a unique key";
           throw unsupported(
-            `${form} while the trigger ${name} writes a unique key of ${table} ` +
+            `${form} while the trigger ${name} ${what} of ${table} ` +
               "(use a plain statement, or ON DUPLICATE KEY UPDATE)",
           );
         }
@@ -58,6 +64,17 @@ export function requireOwnConflicts(
     facts,
     verb.startsWith("UPDATE") ? ["UPDATE"] : form === "REPLACE" ? ["INSERT", "DELETE"] : ["INSERT"],
   );
+}
+
+/** Whether a table has a check other than the one that implements ENUM. */
+export function hasChecks({ schema: [table] }: TableFacts): boolean {
+  if (table?.sql.startsWith("CREATE TABLE") !== true) return false;
+  const { columns, constraints } = tableText(table.sql);
+  return [
+    ...constraints,
+    ...columns.flatMap((column) => column.parts.filter((part) => !isOfType(column, part))),
+  ]
+    .some(({ kind, name }) => kind === "CHECK" && !isHidden(name));
 }
 
 function writesOf(trigger: string): readonly Write[] {
@@ -99,6 +116,7 @@ function writeOf(all: readonly string[]): Write | undefined {
   return {
     table: words[1]!,
     events: ["INSERT", ...isUpsert ? ["UPDATE"] : [], ...clause === "replace" ? ["DELETE"] : []],
+    replaces: clause === "replace",
     sets: (column, position) => !isUpsert && clause !== "replace" && !isGeneratedId(column, position),
   };
 }

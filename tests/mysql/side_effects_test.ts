@@ -15,6 +15,7 @@ const RUNS = [
   ["conversions.sql", "sqlite-wasm", 0],
   ["trigger_rules.sql", "sqlite-wasm", 0],
   ["trigger_rules.sql", "wa-sqlite", 0],
+  ["views.sql", "sqlite-wasm", 0],
   ["accents.sql", "sqlite-wasm", 0],
 ] as const;
 

@@ -55,7 +55,11 @@ export async function alterTables(
   await atomically(session, database, signal, client, async (run, retranslation) => {
     const runOnTable = isTemporary ? onTemporary(run, [STATE, TRIGGERS, DEPENDENTS]) : run;
     const changed: ChangedTable[] = [];
-    if (!isTemporary) await retranslation.remember(alterations.flatMap(({ table }) => table ?? []));
+    const tables = alterations.flatMap(({ table }) => table ?? []);
+    if (!isTemporary) await retranslation.remember(tables);
+    const mayRename = !isTemporary &&
+      alterations.some(({ changes }) => changes.some(({ kind }) => /^(?:rename|change) /.test(kind)));
+    const inexact = mayRename ? await retranslation.inexactViews(tables) : [];
     for (const [at, alteration] of alterations.entries()) {
       const isSwapped = alterations.slice(at + 1).flatMap(({ changes }) => changes).some((change) =>
         change.kind === "rename table" && isSame(change.to, alteration.table ?? "")
@@ -82,6 +86,7 @@ export async function alterTables(
       for (const statement of renames) await runPlanned(run, statement);
       changed.push({ name, isNew, retyped, newColumns: alteration.changes.flatMap(newColumnOf) });
     }
+    await retranslation.restore(inexact);
     await retranslation.ofDependents(changed);
   }).catch((error) => {
     throw withCopyAdvice(error, alterations.map(({ table }) => table).join(" and "));

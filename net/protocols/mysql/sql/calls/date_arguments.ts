@@ -50,6 +50,11 @@ export function timeScale(...values: readonly Value[]): number {
   }, 0);
 }
 
+/** Returns the scale of TIME or TIMESTAMP with one argument. In a view, MySQL does not count a literal's digits. */
+export function castScale(context: Context, value: Value): number {
+  return context.isView ? secondsScale(value) : timeScale(value);
+}
+
 /** Parses the precision in `NOW(3)` or `CAST(a AS TIME(3))`. */
 export function precision(digits: number): number {
   if (digits <= TEMPORAL_SCALE_MAX) return digits;

@@ -20,6 +20,7 @@ import {
   asDateTime,
   asTime,
   called,
+  castScale,
   castToTemporal,
   hasDate,
   isSqliteDate,
@@ -42,7 +43,10 @@ export const DATE_ARITHMETIC_CALLS: CallForms = {
   ADDTIME: timeSum("addtime"),
   SUBTIME: timeSum("subtime"),
   TIMESTAMP: form([1, 2], (context, values) => {
-    const type = temporal("datetime", timeScale(...values));
+    const type = temporal(
+      "datetime",
+      values.length === 1 ? castScale(context, values[0]!) : timeScale(...values),
+    );
     const start = castToTemporal(context, values[0]!, type);
     return values.length === 1 ? start : called(context, type, "addtime", start, asTime(context, values[1]!));
   }),

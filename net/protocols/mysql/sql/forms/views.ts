@@ -1,4 +1,5 @@
 /** Translates a view's MySQL text again for each statement or trigger. Its stored SQL has no guards, and runs in UTC. */
+import { unsupported } from "../../failure.ts";
 import { UNKNOWN } from "../../values/types.ts";
 import { noteOf } from "../definition/notes.ts";
 import { dependsOnZone } from "../definition/zone_dependence.ts";
@@ -11,7 +12,7 @@ import type { SqlWriter } from "../sql_writer.ts";
 import type { TableFacts } from "../table_facts.ts";
 import { sqlName } from "./key_lookups.ts";
 import { type Query, queryOf } from "./query.ts";
-import { nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
+import { foldCase, nameOf, tokensOf } from "../../../../../core/sql_text/sql_tokens.ts";
 import { HIDDEN } from "../definition/marker.ts";
 
 /** SQLite can report this query as a table that is read, so the name must not be a reserved one. */
@@ -19,7 +20,7 @@ const ROWS = `\`${HIDDEN}view\``;
 
 /**
  * Returns the query to read in place of a view, or undefined to read the stored view.
- * @throws MysqlFailure if the stored view must be read, but depends on the time zone
+ * @throws MysqlFailure if the stored view must be read but depends on the time zone, or if its table is hidden
  */
 export function translatedView(
   writer: SqlWriter,
@@ -32,11 +33,16 @@ export function translatedView(
   const { source, settings } = noteOf(sql) ?? {};
   const isTarget = /^(?:UPDATE|DELETE)$/.test(writer.statement.tokens[0]!.word) && writer.depth === 0 &&
     writer.scope.sources.length === 0;
-  // A temporary table hides a table from the statement, but not from a stored view.
-  const isHidden = tokensOf(sql).some((token) =>
-    writer.schemaOf(database, { text: sqlName(nameOf(token)) }) === "temp"
+  // In MySQL, a view reads the permanent table, whose definition the translation cannot get.
+  const hidden = tokensOf(sql).map(nameOf).find((table) =>
+    view.sourceDigests?.has(foldCase(table)) && writer.schemaOf(database, { text: sqlName(table) }) === "temp"
   );
-  if (source === undefined || isTarget || isHidden) {
+  if (source !== undefined && !isTarget && hidden !== undefined) {
+    throw unsupported(
+      `Reading the view ${name} while a temporary table hides ${hidden} (give the temporary table another name)`,
+    );
+  }
+  if (source === undefined || isTarget) {
     if (zoneOf(writer) !== undefined && dependsOnZone(writer, database, view, view.schema[0]!)) {
       requireDefault(writer.facts, "time_zone", `Using the view ${name}, which computes times in UTC,`);
     }

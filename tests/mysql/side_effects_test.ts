@@ -16,6 +16,7 @@ const RUNS = [
   ["trigger_rules.sql", "sqlite-wasm", 0],
   ["trigger_rules.sql", "wa-sqlite", 0],
   ["views.sql", "sqlite-wasm", 0],
+  ["rare_values.sql", "sqlite-wasm", 0],
   ["accents.sql", "sqlite-wasm", 0],
 ] as const;
 

@@ -161,18 +161,40 @@ export const GENERAL_ORDER: AddedCollation = collation(GENERAL);
 /** Sorts like `latin1_swedish_ci`. */
 export const LATIN1_ORDER: AddedCollation = collation(LATIN1);
 
+/** The control and formatting characters that MySQL's Unicode collations ignore. Whitespace is not among them. */
+const IGNORABLE = /(?![\t-\r\x85])[\p{Cc}\u200b-\u200f\u202a-\u202e\u2060-\u2064\ufeff]/gu;
+
+function withoutIgnorable(compare: AddedCollation["compare"]): AddedCollation["compare"] {
+  return (bytes, a, aLength, b, bLength) => {
+    const [x, y] = [bytes.subarray(a, a + aLength), bytes.subarray(b, b + bLength)];
+    if (!x.some(mayBeIgnorable) && !y.some(mayBeIgnorable)) return compare(bytes, a, aLength, b, bLength);
+    const [left, right] = [x, y].map((own) => Buffer.from(UTF8.decode(own).replace(IGNORABLE, "")));
+    return compare(Buffer.concat([left!, right!]), 0, left!.length, left!.length, right!.length);
+  };
+}
+
+/** Whether a byte can start one of the `IGNORABLE` characters in UTF-8. */
+function mayBeIgnorable(byte: number): boolean {
+  return byte < 0x20 || byte === 0x7f || byte === 0xc2 || byte === 0xe2 || byte === 0xef;
+}
+
 /** An order in which a comparison can ignore accents. */
 export type PlainOrder = "unicode" | "general" | "latin1";
 /** The collations in which strings that differ only in accents are equal. */
 export const PLAIN_ORDERS: Readonly<Record<PlainOrder, AddedCollation>> = {
-  unicode: collation(UNICODE, false),
+  unicode: { compare: withoutIgnorable(comparison(UNICODE, false)) },
   general: collation(GENERAL, false),
   latin1: collation(LATIN1, false),
 };
 
+/** Replaces NUL, at which SQLite's LIKE and GLOB stop, with a noncharacter. */
+export function visibleNuls(text: string): string {
+  return text.replaceAll("\0", "\ufdd0");
+}
+
 /** Removes case and accents for LIKE, which compares one character at a time. So `ß` does not become `ss`. */
 export function plainLetters(text: string, order: PlainOrder): string {
-  return foldCase(text).replace(/(?![\0-\x7f])\p{L}/gu, (letter) => {
+  return foldCase(visibleNuls(text)).replace(/(?![\0-\x7f])\p{L}/gu, (letter) => {
     const base = order === "unicode"
       ? withoutAccents(letter)
       : (order === "general" ? generalWeight : latin1Weight)(letter);

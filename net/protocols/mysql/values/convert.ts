@@ -54,7 +54,8 @@ function numeric(value: Given, from: MysqlType, isStrict: boolean, target: strin
   if (isStrict && target === "DECIMAL" && !NUMERIC_PREFIX.test(text)) {
     throw new MysqlFailure(1366, "HY000", `Incorrect DECIMAL value: '${text.slice(0, 128)}'`);
   }
-  if (isStrict && text.slice(NUMERIC_PREFIX.exec(text)?.[0].length ?? 0).trim() !== "") {
+  const length = isStrict ? NUMERIC_PREFIX.exec(text)?.[0].length ?? 0 : 0;
+  if (isStrict && (text.slice(length).trim() !== "" || Math.abs(Number(text)) === Infinity)) {
     throw new MysqlFailure(1292, "22007", `Truncated incorrect ${target} value: '${text.slice(0, 128)}'`);
   }
   return text;

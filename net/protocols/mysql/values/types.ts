@@ -135,15 +135,21 @@ export function scaleOf(type: MysqlType): number {
 }
 
 const NON_ASCII = /[^\0-\x7f]/;
+const NUL_OR_NON_ASCII = /[\0\x80-\uffff]/;
 
 export function isAscii(text: string): boolean {
   return !NON_ASCII.test(text);
 }
 
+/** Whether SQLite's NOCASE can compare the string. It ignores everything after a NUL. */
+export function suitsNocase(text: string): boolean {
+  return !NUL_OR_NON_ASCII.test(text);
+}
+
 /** Returns the type of a parameter or variable. Values that need the same translation share one type object. */
 export function typeOfValue(value: SqlParameter): MysqlType {
   if (value === null) return NULL;
-  if (typeof value === "string") return isAscii(value) ? ASCII_TEXT : TEXT;
+  if (typeof value === "string") return suitsNocase(value) ? ASCII_TEXT : TEXT;
   if (value instanceof Uint8Array) return BINARY;
   if (typeof value === "object") return DOUBLE;
   return typeof value !== "number" || Number.isSafeInteger(value) ? BIGINT : DOUBLE;

@@ -17,7 +17,7 @@ export function guardedCall(context: Context, name: string, values: readonly Val
   const isMoved = ADDS_INTERVAL.test(name);
   const hasFraction = values.some((value) => value !== first && scaleOf(value.type) > 0);
   const tests: string[] = [];
-  if (isMoved || PARSES.test(name) || name === "LAST_DAY") {
+  if (isMoved || PARSES.test(name) || /^(?:LAST_DAY|DATE_FORMAT|UNIX_TIMESTAMP)$/.test(name)) {
     tests.push(
       [`${operand(result)} IS NULL`, ...values.map((value) => `${operand(value)} IS NOT NULL`)].join(" AND "),
     );

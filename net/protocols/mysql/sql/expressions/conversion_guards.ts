@@ -1,6 +1,14 @@
 /** Rejects the values that SQLite would convert or store differently from MySQL. See `guards.ts`. */
 import { MysqlFailure } from "../../failure.ts";
-import { BIGINT, isNumeric, isTemporal, membersOf, type MysqlType, scaleOf } from "../../values/types.ts";
+import {
+  BIGINT,
+  hasAnyForm,
+  isNumeric,
+  isTemporal,
+  membersOf,
+  type MysqlType,
+  scaleOf,
+} from "../../values/types.ts";
 import { quoted, toBinary } from "../literals.ts";
 import type { Column } from "../table_facts.ts";
 import { guarded, inexact } from "./guards.ts";
@@ -30,6 +38,10 @@ export function guardedConversion(context: Context, given: Value, result: Value)
       "Converting this TIME",
     );
   }
+  const isParsed = isNumeric(to) || (to.kind === "datetime" && to.scale < scaleOf(from) && !to.isCompared);
+  if (/^date/.test(from.kind) && isParsed && !hasAnyForm(from)) {
+    result = rejecting(`${sql} GLOB '*-00*'`, "Converting a date with a zero month or day");
+  }
   if (from.kind === "datetime" && from.scale > 0 && /time|integer|decimal|double/.test(to.kind)) {
     if ((to.kind === "datetime" && to.scale === 0) || "isCompared" in to) return result;
     const digits = isTemporal(to) ? Math.min(to.scale, 3) : 0;
@@ -54,10 +66,16 @@ export function guardedConversion(context: Context, given: Value, result: Value)
 export function guardedNumber(context: Context, given: Value, result: Value): Value {
   const { kind } = result.type;
   const sql = `CAST(${given.sql} AS TEXT)`;
-  const isMalformed = `CAST(${sql} AS ${kind === "integer" ? "INTEGER" : "NUMERIC"}) <> ${sql}`;
+  const isMalformed = `CAST(${sql} AS ${kind === "integer" ? "INTEGER" : "NUMERIC"}) <> ${sql}` +
+    (kind === "integer" ? "" : ` OR abs(CAST(${sql} AS REAL)) > ${Number.MAX_VALUE}`);
   const failure = new MysqlFailure(1292, "22007", `Truncated incorrect ${kind.toUpperCase()} value`);
   const own = guardedConversion(context, given, result);
-  return guarded(context, own, kind === "double" ? `${isMalformed} AND ${sql} <> ''` : isMalformed, failure);
+  return guarded(
+    context,
+    own,
+    kind === "double" ? `(${isMalformed}) AND ${sql} <> ''` : isMalformed,
+    failure,
+  );
 }
 
 /** SQLite reads only ISO dates and times. It would return NULL for `2020/01/02`, and March 2 for `2026-02-30`. */
@@ -107,6 +125,10 @@ export function guardedAssignment(context: Context, given: Value, result: Value,
   if (type.kind === "text" && type.members !== undefined) {
     const members = membersOf(declared).map((member) => quoted(toBinary(member)));
     return rejecting(result, `${sql} COLLATE BINARY NOT IN (${members})`, 1265, "01000", "Data truncated");
+  }
+  if (type.kind === "double" && given.type.kind === "double" && given.constant === undefined) {
+    const isInfinite = `abs(${sql}) > ${Number.MAX_VALUE}`;
+    result = rejecting(result, isInfinite, 1690, "22003", "DOUBLE value is out of range");
   }
   const [, name, size] = /^(\w*)(?:\((\d+))?/.exec(declared)!;
   if (/char$|binary$/.test(name!) && size !== undefined) {

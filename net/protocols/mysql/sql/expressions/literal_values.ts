@@ -8,9 +8,9 @@ import {
   DECIMAL_SCALE_MAX,
   digitsType,
   DOUBLE,
-  isAscii,
   type MysqlType,
   NULL,
+  suitsNocase,
   TEXT,
   UNKNOWN,
 } from "../../values/types.ts";
@@ -44,7 +44,7 @@ export function numberLiteral(context: Context, text: string): Value {
 
 /** @param binary the unescaped literal as a binary string */
 export function stringLiteral(context: Context, binary: string): Value {
-  if (isAscii(binary)) return constant(context, binary, inConnectionCollation(context, ASCII_TEXT));
+  if (suitsNocase(binary)) return constant(context, binary, inConnectionCollation(context, ASCII_TEXT));
   const text = toText(binary);
   // Some clients send binary data in a string literal.
   return text === undefined

@@ -18,7 +18,7 @@ import {
 import { ignoresAccents } from "./comparisons.ts";
 import { foldedGlob, withAsciiCase, withoutAccentedText } from "./portable_text.ts";
 import { hasUnicode } from "./spellings.ts";
-import { plainLetters } from "../../values/collation.ts";
+import { plainLetters, visibleNuls } from "../../values/collation.ts";
 
 const BACKSLASH: Value = { sql: "'\\'", type: TEXT, constant: "\\" };
 /** Sorts after every value of a key, which MySQL limits to 3,072 bytes. */
@@ -34,6 +34,24 @@ export function matchesCase(values: readonly Value[]): boolean {
 export function like(context: Context, subject: Value, given: Value, escape: Value = BACKSLASH): Value {
   const [text, pattern] = [asString(context, subject), asString(context, given)];
   if (!context.isPortable && countsBytes(text, pattern)) return likeBytes(context, text, pattern, escape);
+  const isSearched = text.column?.isIndexed === true &&
+    classified(context, pattern, (each) => /^[^%_\0][^\0]*$/.test(textOf(each))) !== false;
+  if (context.isPortable || isSearched) return likeText(context, text, text, pattern, escape);
+  return likeText(context, text, withVisibleNuls(context, text), withVisibleNuls(context, pattern), escape);
+}
+
+/** Like `visibleNuls`. SQLite's `replace` cannot find a NUL, except as a JSON escape. */
+function withVisibleNuls(context: Context, value: Value): Value {
+  const { type, column } = value;
+  if (type.kind !== "text" || type.isAscii === true) return value;
+  const json = `json_quote(${operand(value)} || '')`;
+  const sql = String.raw`(replace(replace(${json}, '\\', '\u005c'), '\u0000', '\ufdd0') ->> '$')`;
+  return precomputed(context, value, type, (each) => each && visibleNuls(textOf(each))) ??
+    (column === undefined ? { sql, type } : builtIn(type, "iif", `instr(${value.sql}, char(0))`, sql, value));
+}
+
+/** @param whole the form of `text` for SQLite's own operators */
+function likeText(context: Context, text: Value, whole: Value, pattern: Value, escape: Value): Value {
   const rewritten = (rewrite: typeof withBackslashes): Value | undefined =>
     typeof escape.constant !== "string" ? undefined : precomputed(
       context,
@@ -45,7 +63,7 @@ export function like(context: Context, subject: Value, given: Value, escape: Val
     // SQLite's LIKE ignores case, but its GLOB does not.
     const glob = rewritten(globOf) ??
       (context.isPortable ? undefined : added(TEXT, "glob_of", pattern, escape));
-    const own = text.type.kind === "binary" ? cast(text, "TEXT", TEXT) : text;
+    const own = text.type.kind === "binary" ? cast(text, "TEXT", TEXT) : whole;
     if (glob !== undefined) return infix(BOOLEAN, own, "GLOB", glob, Level.comparison);
   }
   const known = rewritten(withBackslashes);
@@ -61,9 +79,10 @@ export function like(context: Context, subject: Value, given: Value, escape: Val
     type.kind === "text" && type.isAscii === true
   );
   // SQLite's LIKE folds only ASCII letters, which is enough for an ASCII pattern. It can also use an index.
-  const accented = test((value) =>
-    context.isPortable || isAsciiPattern ? value : added(TEXT, "fold_case", value)
-  );
+  const accented = test((value) => {
+    const own = value === text ? whole : value;
+    return context.isPortable || isAsciiPattern ? own : added(TEXT, "fold_case", own);
+  });
   if (isAsciiText && isAsciiPattern) return accented;
   // An index serves only a given pattern that starts with a fixed prefix. Such a pattern keeps accents, as the index does.
   const hasPrefix = classified(

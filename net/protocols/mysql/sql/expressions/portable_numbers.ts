@@ -67,8 +67,36 @@ function product(...factors: readonly (string | undefined)[]): string | undefine
   return given.length < 2 ? given[0] : `(${given.join(" * ")})`;
 }
 
+/** Returns the condition that a fraction ends within nine more places, and so within those that MySQL computes. */
+function terminates({ sql, divisor }: Units): string {
+  return `${sql} % ${divisor} * 1000000000 % ${divisor} = 0`;
+}
+
+/**
+ * Rejects a result that is on a boundary, such as a whole number or half a cent, although MySQL has truncated a quotient
+ * in it. MySQL's result is then slightly to one side, as `1.0 / 3.0 * 3` is less than 1.
+ */
+function offBoundary(context: Context, value: Value, units: Units, ...more: readonly string[]): Value {
+  if (units.isTruncated === undefined) return value;
+  const failure = inexact(
+    "A result that depends on the last digit of a quotient (divide last, or use ROUND)",
+  );
+  return guarded(
+    context,
+    value,
+    [...more, terminates(units), `(${units.isTruncated})`].join(" AND "),
+    failure,
+  );
+}
+
 /** @param places the scale at which MySQL truncates a quotient */
 function combined(a: Units, sign: string, b: Units, places: number): Units {
+  const tests = [a, b].filter(({ divisor }) => divisor !== undefined)
+    .flatMap((units) => [units.isTruncated ?? [], `NOT ${terminates(units)}`].flat());
+  return { ...exactly(a, sign, b, places), isTruncated: tests.length === 0 ? undefined : tests.join(" OR ") };
+}
+
+function exactly(a: Units, sign: string, b: Units, places: number): Units {
   const isFraction = a.divisor !== undefined || b.divisor !== undefined ||
     (sign === "/" && places > SCALE_MAX);
   const numerator = (units: Units, scale: number): Units =>
@@ -98,17 +126,19 @@ function withoutOverflow(context: Context, value: Value, units: Units, ...more: 
 
 /** Applies `+`, `-`, `*`, `/` or `%`. The result has the scale in which MySQL computes it. */
 export function calculated(context: Context, left: Value, sign: string, right: Value, scale: number): Value {
-  const units = combined(unitsOf(context, left), sign, unitsOf(context, right), scale);
+  const type: MysqlType = { kind: "decimal", scale };
+  let units = combined(unitsOf(context, left), sign, unitsOf(context, right), scale);
   const sql = `(${units.sql} / ${product(units.divisor, `1e${units.scale}`)})`;
-  return { ...withoutOverflow(context, { sql, type: { kind: "decimal", scale } }, units), units };
+  const value = withoutOverflow(context, offBoundary(context, { sql, type }, units), units);
+  // Where the exact remainder is 0, MySQL's is almost the divisor.
+  if (sign === "%") units = { ...units, sql: offBoundary(context, { sql: units.sql, type }, units).sql };
+  return { ...value, units };
 }
 
 /** Translates DIV. */
 export function wholeQuotient(context: Context, left: Value, right: Value, type: MysqlType): Value {
-  return {
-    sql: truncated(combined(unitsOf(context, left), "/", unitsOf(context, right), Infinity), 0).sql,
-    type,
-  };
+  const units = combined(unitsOf(context, left), "/", unitsOf(context, right), Infinity);
+  return offBoundary(context, { sql: truncated(units, 0).sql, type }, units);
 }
 
 /** Rounds an exact number. Halves round away from zero. */
@@ -125,7 +155,13 @@ export function roundedTo(context: Context, value: Value, scale: number): Value 
   const isLong = given.digits - given.scale + kept > DOUBLE_DIGITS
     ? [`abs(${sql}) >= 1e${DOUBLE_DIGITS - kept}`]
     : [];
-  return withoutOverflow(context, { sql, type: { kind: "decimal", scale } }, units, ...isLong);
+  const rounded = offBoundary(
+    context,
+    { sql, type: { kind: "decimal", scale } },
+    given,
+    `abs(${units.sql} % 10) = 5`,
+  );
+  return withoutOverflow(context, rounded, units, ...isLong);
 }
 
 /** Rounds a double or a string to a decimal. As in MySQL, a double that prints as a half, such as 1.005, counts as one. */

@@ -3,6 +3,7 @@ import { globOf } from "../../functions/pattern_functions.ts";
 import { foldCase, plainLetters, type PlainOrder } from "../../values/collation.ts";
 import { isAscii } from "../../values/types.ts";
 import { inBackticks, quoted, toBinary } from "../literals.ts";
+import { textTypeOf } from "./conversions.ts";
 import { guarded, inexact } from "./guards.ts";
 import { builtIn, constant, type Context, operand, type Value } from "./value.ts";
 
@@ -60,16 +61,42 @@ export function withoutAccentedText(context: Context, result: Value, strings: re
     : guarded(context, result, tests.join(" OR "), inexact("Ignoring accents"));
 }
 
-/** Rejects a result that depends on the order of two strings, unless they are ASCII or their first characters decide. */
+/** The usual punctuation, in the order of MySQL's Unicode collations. It follows the space and precedes the slash. */
+const PUNCTUATION = "_-,:.@";
+const ORDERED = `0123456789abcdefghijklmnopqrstuvwxyz /${PUNCTUATION}`;
+
+/** Rejects a result that depends on the order of two strings, unless their first difference is one that NOCASE orders correctly. */
 export function withAsciiOrder(context: Context, result: Value, strings: readonly Value[]): Value {
-  if (!strings.some(mayBeUnicode)) return result;
-  const [subject, ...others] = strings.map((value) => operand(value));
-  const tests = others.map((other) => {
-    const [a, b] = [subject, other].map((sql) => `lower(substr(${sql}, 1, 1))`);
-    return `${subject} || ${other} GLOB '*[^ -~]*' AND ${subject} <> ${other} COLLATE NOCASE AND '' NOT IN (${a}, ${b}) AND ` +
-      `(${a} = ${b} OR ${a} || ${b} GLOB '*[^ -~]*')`;
+  if (context.guards === undefined || strings.length < 2) return result;
+  const isUnicode = (textTypeOf(strings.map(({ type }) => type)).order ?? "accents") === "accents";
+  const keyOf = (sql: string): string =>
+    isUnicode
+      ? [...PUNCTUATION].reduce(
+        (key, each, at) => `replace(${key}, '${each}', char(${0x21 + at}))`,
+        `lower(${sql})`,
+      )
+      : `upper(${sql})`;
+  const known = isUnicode ? ORDERED : `${ORDERED}!"#$%&''()+;<=>\\]^\`{|}~`;
+  // In every order, the punctuation before the digits also precedes the letters.
+  const reachesUnknown = (own: string, other: string): string => {
+    const rest = `ltrim(lower(${own}), '${known}')`;
+    const prefix = `lower(substr(${own}, 1, length(${own}) - length(${rest})))`;
+    return `${rest} <> '' AND lower(${other}) GLOB ${prefix} || iif(${rest} GLOB '[!-/]*', '[^0-9a-z]*', '?*')`;
+  };
+  const sqls = strings.map((value) => operand(value));
+  const tests = sqls.slice(1).map((b) => {
+    const a = sqls[0]!;
+    const isReversed = `(${keyOf(a)} COLLATE BINARY < ${keyOf(b)}) <> (${a} COLLATE NOCASE < ${b})`;
+    return `${a} COLLATE NOCASE <> ${b} AND (${isReversed} OR ${reachesUnknown(a, b)} OR ${
+      reachesUnknown(b, a)
+    })`;
   });
-  return guarded(context, result, tests.join(" OR "), inexact("Ordering non-ASCII strings"));
+  return guarded(
+    context,
+    result,
+    tests.join(" OR "),
+    inexact("Ordering strings by this punctuation or non-ASCII letter"),
+  );
 }
 
 /** Whether the value is an indexed column of a table, rather than of NEW or OLD. */

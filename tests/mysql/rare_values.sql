@@ -22,6 +22,20 @@ INSERT IGNORE INTO cache VALUES ('a\0c', 2) -- 1235
 SELECT id FROM s WHERE k = 'ab' COLLATE utf8mb4_0900_ai_ci ORDER BY id -- 1 3
 SELECT 'a\Z' = 'á' COLLATE utf8mb4_unicode_ci, 'a\Z' = 'a' COLLATE utf8mb4_general_ci, 'a\tb' = 'ab' COLLATE utf8mb4_0900_ai_ci, '\Zz' > 'b' COLLATE utf8mb4_0900_ai_ci -- 1,0,0,1
 
+-- Collations whose order walraft lacks
+CREATE TABLE c (a VARCHAR(9) COLLATE utf8mb4_0900_as_cs) -- 1235
+CREATE TABLE c1 (a VARCHAR(9) COLLATE utf8mb4_ja_0900_as_cs_ks) -- 1235
+CREATE TABLE c2 (a VARCHAR(9)) COLLATE utf8mb4_swedish_ci -- 1235
+CREATE TABLE c3 (a VARCHAR(9)) DEFAULT CHARSET = gbk -- 1235
+CREATE TABLE c4 (a VARCHAR(9)) DEFAULT CHARSET = gbk COLLATE = gbk_bin
+CREATE TABLE c5 (a VARCHAR(9) COLLATE utf8mb4_unicode_520_ci, b VARCHAR(9) CHARSET latin1, c VARCHAR(9) COLLATE ascii_general_ci)
+ALTER TABLE c5 MODIFY a VARCHAR(9) COLLATE utf8mb4_de_pb_0900_ai_ci -- 1235
+ALTER TABLE c5 CONVERT TO CHARACTER SET latin1 COLLATE latin1_general_cs -- 1235
+ALTER TABLE c5 COLLATE utf8mb4_turkish_ci -- 1235
+ALTER DATABASE main COLLATE utf8mb4_danish_ci -- 1235
+CREATE DATABASE danish COLLATE utf8mb4_danish_ci -- 1235
+SHOW DATABASES LIKE 'danish'
+
 -- Numbers beyond a DOUBLE
 CREATE TABLE n (t VARCHAR(20), d DOUBLE)
 INSERT INTO n VALUES ('1e999', 1.7976931348623157e308), ('-1e999', -1.7976931348623157e308)

@@ -7,7 +7,7 @@ Deno.test("strings are case-insensitive unless the column or table specifies oth
     await client.run(
       `CREATE TABLE t (id INT PRIMARY KEY, a VARCHAR(20) UNIQUE, b VARCHAR(20) COLLATE utf8mb4_bin, c CHAR(9) BINARY,
         d TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_520_ci, e JSON)`,
-      "CREATE TABLE exact (a VARCHAR(20), b TEXT COLLATE utf8mb4_general_ci) DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_as_cs",
+      "CREATE TABLE exact (a VARCHAR(20), b TEXT COLLATE utf8mb4_general_ci) DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_bin",
       "INSERT INTO t VALUES (1, 'Ann', 'Ann', 'Ann', 'Ann', '\"Ann\"'), (2, 'bob', 'bob', 'bob', 'bob', '1'), (3, 'Cid', '', '', '', '1')",
       "INSERT INTO exact VALUES ('Ann', 'Ann')",
     );

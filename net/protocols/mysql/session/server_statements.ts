@@ -5,7 +5,7 @@ import type { Sql } from "../../../../core/service/sql.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
-import { collationNamed } from "../sql/definition/collations.ts";
+import { type DeclaredCollation, declaredCollation } from "../sql/definition/collations.ts";
 import { COLLATION_MARKERS } from "../sql/definition/marker.ts";
 import { quotedName } from "../sql/literals.ts";
 import { hasTable } from "../tables/table_columns.ts";
@@ -35,12 +35,10 @@ export async function changeDatabases(
 }
 
 /** A hidden view records the database's collation, so that backups and branches keep it. */
-async function setCollation(node: Sql, database: string, options: string): Promise<void> {
-  const name = (COLLATE.exec(options) ?? CHARSET.exec(options))?.[1];
-  if (name === undefined) return;
+async function setCollation(node: Sql, database: string, wanted: DeclaredCollation): Promise<void> {
   const statements: { sql: string; parameters: [] }[] = [];
   for (const [collation, marker] of COLLATION_MARKERS) {
-    const isWanted = collation === collationNamed(name);
+    const isWanted = collation === wanted;
     if (isWanted === await hasTable(node, database, marker)) continue;
     const view = quotedName(marker);
     const sql = isWanted ? `CREATE VIEW IF NOT EXISTS ${view} AS SELECT 1` : `DROP VIEW IF EXISTS ${view}`;
@@ -57,11 +55,14 @@ async function changeAtLeader(node: Databases & Sql, text: string, current: stri
   const name = quoted ?? plain ?? (verb === "ALTER" ? current : undefined);
   if (name === undefined) throw syntaxFailure(`${verb} DATABASE needs a name`);
   if (verb !== "DROP") {
+    const options = text.slice(head.length);
+    const named = (COLLATE.exec(options) ?? CHARSET.exec(options))?.[1];
+    const collation = named === undefined ? undefined : declaredCollation(named);
     if (verb === "ALTER") await node.describeDatabase(name);
     else if (!(await node.createDatabase(name, condition === undefined, LIMITS.requestMsDefault)).created) {
       return true;
     }
-    await setCollation(node, name, text.slice(head.length));
+    if (collation !== undefined) await setCollation(node, name, collation);
     return true;
   }
   try {

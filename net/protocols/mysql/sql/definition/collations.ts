@@ -1,4 +1,5 @@
 /** Classifies MySQL's collations, and records them in a column definition. */
+import { unsupported } from "../../failure.ts";
 import { type MysqlType, type TextOrder, typeOfDeclared } from "../../values/types.ts";
 import { plainName } from "../literals.ts";
 import type { ColumnText } from "./table_text.ts";
@@ -31,10 +32,30 @@ export function collationNamed(given: string): DeclaredCollation {
   return SORTS_BY_CODE.test(name) ? "general" : "unicode";
 }
 
+/** The character sets whose default collation is a language's. */
+const OF_LANGUAGE = /^(?:big5|cp932|dec8|euc(?:jpms|kr)|gb(?:k|\d+)|hp8|latin5|[su]jis|swe7|tis620)$/i;
+
+/**
+ * Like `collationNamed`, for a column, table or database.
+ * @throws MysqlFailure if walraft would sort the text in another order
+ */
+export function declaredCollation(given: string): DeclaredCollation {
+  const name = plainName(given);
+  if (/_cs(?:_ks)?$/i.test(name)) {
+    throw unsupported(
+      `The order of ${name} (declare utf8mb4_bin, which also distinguishes case and accents)`,
+    );
+  }
+  if (!hasLanguageRules(name) && !OF_LANGUAGE.test(name)) return collationNamed(name);
+  throw unsupported(`The order of ${name} (declare utf8mb4_unicode_ci, which has no rules for a language)`);
+}
+
 /** Whether a case-insensitive collation has rules for a language, such as Swedish, that walraft lacks. */
 export function hasLanguageRules(name: string): boolean {
   return /_ci$/i.test(name) &&
-    !/^(?:[^_]+_(?:general|unicode|0900|uca1400_a[is]|uca1400_nopad)|latin1_swedish)_/i.test(name);
+    !/^(?:[^_]+_(?:general|unicode|0900|uca1400_a[is]|uca1400_nopad)|latin1_swedish|uca1400_a[is])_/i.test(
+      name,
+    );
 }
 
 export function orderIn(collation: DeclaredCollation): TextOrder | undefined {

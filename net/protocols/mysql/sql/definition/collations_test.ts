@@ -14,7 +14,7 @@ const TYPES: readonly (readonly [type: string, collation: keyof typeof ORDERS])[
   ["TEXT CHARSET latin2", "utf8mb4_general_ci"],
   ["VARCHAR(9) ASCII", "latin1_swedish_ci"],
   ["TEXT COLLATE utf8mb4_unicode_ci", "utf8mb4_unicode_ci"],
-  ["TEXT COLLATE utf8mb4_ja_0900_as_cs_ks", "utf8mb4_bin"],
+  ["TEXT COLLATE utf8mb4_0900_bin", "utf8mb4_bin"],
 ];
 
 Deno.test("a column reports the collation that gives it its order", async () => {

@@ -47,6 +47,10 @@ INSERT INTO g (t) VALUES ('1e999') -- 1292
 INSERT INTO g (t) VALUES ('Inf') -- 1292
 INSERT INTO g (e) VALUES (1e308) -- 1690
 INSERT INTO g (long_text) VALUES ('1e999'), ('Inf')
+CREATE TABLE m (a INT, b INT AS (a + '1e999' > 0) STORED, c INT AS (a = '5') STORED)
+INSERT INTO m (a) VALUES (1) -- 1292
+CREATE TABLE m2 (a INT, b INT AS (a = '' OR a = ' 5' OR a + '1.5' > 0) STORED)
+INSERT INTO m2 (a) VALUES (1)
 SELECT b FROM g -- 1.7976931348623157e308 0
 
 -- MySQL truncates a quotient, so a result that would be exact falls just short

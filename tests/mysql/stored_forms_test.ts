@@ -39,13 +39,15 @@ Deno.test("the system's SQLite, whose parser may have a small stack, checks the 
   withClient(async (client) => {
     await client.run(
       "CREATE TABLE t (a VARCHAR(9), b VARCHAR(9), c VARCHAR(9), UNIQUE (a, b, c))",
-      "CREATE TABLE s (a VARCHAR(20))",
+      "CREATE TABLE s (a VARCHAR(20), d DECIMAL(9,2), CHECK (LEAST(a, UPPER(d)) < CONCAT(a, 'z') OR ROUND(d / 1.19 * d / 3.0 + d, 2) > 0))",
       "CREATE TRIGGER g AFTER INSERT ON s FOR EACH ROW IF NEW.a <> '' THEN " +
         "INSERT INTO t SELECT a, a, CONCAT(a, 'x') FROM s WHERE a IN (SELECT a FROM s) GROUP BY a; " +
         "DELETE FROM s; UPDATE t SET a = CONCAT(NEW.a, 'x') WHERE b IS NULL; END IF",
     );
     const child = new Deno.Command("sqlite3", { stdin: "piped", stdout: "piped", stderr: "piped" }).spawn();
-    const script = `${await schemaOf(client)}INSERT INTO s VALUES ('É');\nINSERT INTO s VALUES ('é');\n`;
+    const script = `${await schemaOf(
+      client,
+    )}INSERT INTO s (a) VALUES ('É');\nINSERT INTO s (a) VALUES ('é');\n`;
     await new Blob([script]).stream().pipeTo(child.stdin);
     match(new TextDecoder().decode((await child.output()).stderr), /^[^\n]*MySQL error 1062[^\n]*\n$/);
   }));

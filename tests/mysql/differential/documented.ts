@@ -86,7 +86,6 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
     (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
   ],
   "Malformed values": [
-    (tested) => replaced(tested, /(?<=^\d+)e(?=\d{3})/gi, () => "x"),
     (tested, text) =>
       /COALESCE|IFNULL|IF\(|CASE|UNIX_TIMESTAMP|%x-%v/.test(text) &&
       replaced(tested, /'(?:2026-(?:13-01|02-30|00-10)|0000-00-00)/g, () => "'2020-01-10"),

@@ -54,11 +54,16 @@ function numeric(value: Given, from: MysqlType, isStrict: boolean, target: strin
   if (isStrict && target === "DECIMAL" && !NUMERIC_PREFIX.test(text)) {
     throw new MysqlFailure(1366, "HY000", `Incorrect DECIMAL value: '${text.slice(0, 128)}'`);
   }
-  const length = isStrict ? NUMERIC_PREFIX.exec(text)?.[0].length ?? 0 : 0;
-  if (isStrict && (text.slice(length).trim() !== "" || Math.abs(Number(text)) === Infinity)) {
+  if (isStrict && !isOnlyNumber(text)) {
     throw new MysqlFailure(1292, "22007", `Truncated incorrect ${target} value: '${text.slice(0, 128)}'`);
   }
   return text;
+}
+
+/** Whether a string is blank, or has nothing but a number that fits a double. */
+export function isOnlyNumber(text: string): boolean {
+  return text.slice(NUMERIC_PREFIX.exec(text)?.[0].length ?? 0).trim() === "" &&
+    Math.abs(Number(text)) !== Infinity;
 }
 
 /** Returns the string or number in a JSON scalar, with its type. `true` and `false` become 1 and 0. */

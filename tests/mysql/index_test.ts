@@ -66,6 +66,7 @@ async function checkColumns(lookups: Lookups): Promise<void> {
   await lookups.check("t WHERE name LIKE 'AN%'");
   await lookups.check("t WHERE code LIKE ?", ["an%"]);
   await lookups.check("t WHERE code LIKE BINARY ?", ["a_n%"]);
+  await lookups.check("t WHERE BINARY code LIKE 'an%'");
   await lookups.check("t WHERE bytes LIKE ?", ["an%"]);
   await lookups.check("t WHERE name LIKE CONCAT(LOWER(?), '%')", ["AN"]);
   await lookups.check("t WHERE name = LOWER(TRIM(?))", [" ANNA"]);

@@ -30,7 +30,10 @@ export function guardedCall(context: Context, name: string, values: readonly Val
   }
   if (name === "CONVERT_TZ") tests.push(`${operand(first)} NOT BETWEEN '1970-01-02' AND '3001'`);
   if (name === "QUOTE") tests.push(`${operand(first)} GLOB '*[''\\]*'`);
-  if (name === "TIMEDIFF") tests.push(`abs(CAST(${result.sql} AS INTEGER)) > 838`);
+  if (name === "TIMEDIFF") {
+    const isDate = values.map((value) => `(${operand(value)} GLOB '????-??-??')`);
+    tests.push(`abs(CAST(${result.sql} AS INTEGER)) > 838`, isDate.join(" <> "));
+  }
   const own = isMoved || name === "STR_TO_DATE" ? guardedDate(context, first, result, "datetime") : result;
   return tests.length === 0
     ? own

@@ -9,6 +9,7 @@ import {
   classified,
   type Context,
   infix,
+  isGiven,
   Level,
   notInSchema,
   operand,
@@ -34,8 +35,11 @@ export function matchesCase(values: readonly Value[]): boolean {
 export function like(context: Context, subject: Value, given: Value, escape: Value = BACKSLASH): Value {
   const [text, pattern] = [asString(context, subject), asString(context, given)];
   if (!context.isPortable && countsBytes(text, pattern)) return likeBytes(context, text, pattern, escape);
-  const isSearched = text.column?.isIndexed === true &&
-    classified(context, pattern, (each) => /^[^%_\0][^\0]*$/.test(textOf(each))) !== false;
+  const hasPrefix = classified(context, pattern, (each) => /^[^%_\0][^\0]*$/.test(textOf(each)));
+  // An index can also serve an expression, such as `BINARY name`.
+  const isSearched = text.column === undefined
+    ? hasPrefix === true && !isGiven(text)
+    : text.column.isIndexed && hasPrefix !== false;
   if (context.isPortable || isSearched) return likeText(context, text, text, pattern, escape);
   return likeText(context, text, withVisibleNuls(context, text), withVisibleNuls(context, pattern), escape);
 }

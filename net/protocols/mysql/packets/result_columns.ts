@@ -39,6 +39,11 @@ export class ResultColumns {
     this.declared = columns.map((column) => declaredType(column.declaredType));
   }
 
+  /** Whether a column comes straight from a table. */
+  isStored(column: number): boolean {
+    return this.#columns[column]!.origin !== undefined;
+  }
+
   /** @param seen the `Seen` flags of each column, and `HAS_NULL` */
   headFor(seen: readonly number[]): ResultHead {
     if (this.#head !== undefined && seen.every((flags, at) => flags === this.#seen[at])) return this.#head;

@@ -1,4 +1,5 @@
 import { assert } from "../../../../core/base/assert.ts";
+import { NodeError } from "../../../../core/base/errors.ts";
 import { wellFormed } from "../../../../core/base/text/utf8.ts";
 import type { ResultColumn, ResultWriter } from "../../../../core/sql/results/result_writer.ts";
 import type { EncodedFields } from "../../../../core/sql/values.ts";
@@ -10,6 +11,7 @@ import {
   seenText,
   type TypeOfColumn,
 } from "./column_types.ts";
+import { MysqlFailure } from "../failure.ts";
 import { decimalOf, doubleText } from "../values/decimals.ts";
 import { printedTemporal } from "../values/temporals.ts";
 import { HEAD_BYTES, PACKET_BYTES_MAX, PacketWriter } from "./packet_writer.ts";
@@ -25,6 +27,7 @@ const DECIMALS_MAX = 30;
 const FIXED_DECIMALS_MAX = 6;
 /** MySQL prints a FLOAT with this many significant digits. */
 const FLOAT_DIGITS = 6;
+const OVERFLOW = new MysqlFailure(1690, "22003", "DOUBLE value is out of range");
 
 /**
  * Encodes a result as packets: columns, EOF, rows, EOF. Column types depend on the values, so the columns are
@@ -151,8 +154,10 @@ export class MysqlResultWriter implements ResultWriter {
         : decimalOf(value).toFixed(scale);
       if (Number(text) === value) return this.#digits(text, Seen.decimal);
     }
-    // Mark an infinite value as text, because a client would misread "Infinity" in a numeric column.
-    this.#digits(doubleText(value), Number.isFinite(value) ? Seen.real : Seen.text);
+    if (Number.isFinite(value)) return this.#digits(doubleText(value), Seen.real);
+    if (!this.#columns!.isStored(this.#column)) throw new NodeError("sql_error", OVERFLOW.encoded);
+    // Another protocol stored the value. Mark it as text, because a client would misread "Infinity" as a number.
+    this.#digits(doubleText(value), Seen.text);
   }
 
   text(utf8: Uint8Array): void {

@@ -54,6 +54,7 @@ export function importInside(
   const uncommitted = { index: 0, timeMs: 0, ageMs: 0, level: "linearizable", replayed: false } as const;
   return {
     lastIndex: 0,
+    isInTransaction: true,
     transaction,
     async query<Row extends object>(
       sql: SqlText<Row>,

@@ -6,7 +6,7 @@
  * pass either succeeds or fails with its own message.
  */
 import type { RowObserver } from "../../../tabular/inspect_file.ts";
-import { isUneven, type RowChunk } from "../../../tabular/read_rows.ts";
+import { importedRows, type RowChunk } from "../../../tabular/read_rows.ts";
 import {
   type BoundValue,
   columnDefinition,
@@ -130,12 +130,12 @@ class DraftFile implements Disposable {
   }
 
   insert(chunks: readonly RowChunk[]): void {
-    const { columns, layout, uneven } = this.#inspection;
+    const { columns } = this.#inspection;
     const { canBind } = this.#encoder;
-    for (const { cells, lines } of chunks) {
+    for (const chunk of chunks) {
+      const { cells, lines } = importedRows(chunk, this.#inspection);
       const values: BoundValue[] = [];
       cells.forEach((row, i) => {
-        if (layout.format === "csv" && uneven === "skip" && isUneven(row, layout.names.length)) return;
         if (canBind) this.#encoder.bind(row, lines[i] as number, values);
         else values.push(this.#encoder.encode(row, lines[i] as number));
       });

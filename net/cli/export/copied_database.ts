@@ -1,4 +1,5 @@
 /** A local snapshot of a database, which native SQLite can read without a time limit. */
+import type { StatementSync } from "node:sqlite";
 import { messageOf } from "../../../core/base/thrown.ts";
 import type { BackupOptions, Database, SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { statementsOf } from "../../../core/sql_text/statements.ts";
@@ -37,14 +38,20 @@ export class CopiedDatabase implements Disposable {
     this.#connection = new NativeConnection(path, "read_only");
   }
 
+  /** The statement returns rows as arrays, with INTEGER values as bigints. */
+  prepare(sql: string): StatementSync {
+    const { db, additions } = this.#connection;
+    const statement = additions.run(sql, (text) => db.prepare(text));
+    statement.setReadBigInts(true);
+    // This method is missing from Deno's type definitions.
+    (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
+    return statement;
+  }
+
   /** Returns a query's rows in chunks, with INTEGER values as bigints. Throws with SQLite's message on failure. */
   query(sql: string, params: readonly string[] = []): ChunkedResult {
     try {
-      const { db, additions } = this.#connection;
-      const statement = additions.run(sql, (text) => db.prepare(text));
-      statement.setReadBigInts(true);
-      // This method is missing from Deno's type definitions.
-      (statement as unknown as { setReturnArrays(on: boolean): void }).setReturnArrays(true);
+      const statement = this.prepare(sql);
       const columns = statement.columns().map(({ name }) => name);
       return {
         columns,

@@ -4,7 +4,7 @@ import { quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
 import type { CopiedDatabase } from "./copied_database.ts";
 import { dumpedReal } from "./dumped_real.ts";
 import { CHUNK_BYTES } from "./result_chunks.ts";
-import { storedRows, StoredText, type StoredValue } from "./stored_rows.ts";
+import { type Rowid, storedRows, StoredText, type StoredValue } from "./stored_rows.ts";
 
 /** The length of a row's literals. It leaves space for the column names within the statement limit of `load`. */
 export const ROW_CHARACTERS_MAX = 60 * 1024 * 1024;
@@ -13,9 +13,9 @@ export const ROW_CHARACTERS_MAX = 60 * 1024 * 1024;
 export function* dumpRows(db: CopiedDatabase, table: string, charactersMax: number): Generator<string> {
   const info = db.all("SELECT name, hidden, pk FROM pragma_table_xinfo(?) ORDER BY cid", [table]);
   const stored = info.filter(([, hidden]) => hidden === 0n).map(([name]) => quoteName(String(name)));
-  const rowid = hiddenRowid(db, table, info);
-  const names = rowid === undefined ? stored : [rowid, ...stored];
-  const isAll = rowid === undefined && stored.length === info.length;
+  const rowid = rowidOf(db, table, info);
+  const names = rowid?.isDumped ? [rowid.name, ...stored] : stored;
+  const isAll = !rowid?.isDumped && stored.length === info.length;
   const start = `INSERT INTO ${quoteName(table)}${isAll ? "" : `(${names.join(",")})`} VALUES(`;
   for (const rows of storedRows(db, table, stored, rowid)) {
     let chunk = "";
@@ -34,9 +34,12 @@ export function* dumpRows(db: CopiedDatabase, table: string, charactersMax: numb
 
 /** Returns undefined if the literals would be too long. */
 function literalsOf(row: readonly StoredValue[], charactersMax: number): string | undefined {
-  // Test the size first, because the literals may not fit in a string.
-  if (row.reduce((sum: number, value) => sum + sizeOf(value), 0) > charactersMax) return undefined;
-  const literals = row.map(literalOf).join(",");
+  let literals = "";
+  for (const value of row) {
+    // Test the size first, because the literal may not fit in a string.
+    if (literals.length + sizeOf(value) > charactersMax) return undefined;
+    literals += literals === "" ? literalOf(value) : `,${literalOf(value)}`;
+  }
   return literals.length > charactersMax ? undefined : literals;
 }
 
@@ -91,19 +94,19 @@ function unusedName(db: CopiedDatabase): string {
 }
 
 /**
- * Returns a column name for the table's rowid, or undefined if the dump can omit rowids. Rowids are included
- * if the rows would otherwise be renumbered on load, because full-text tables refer to rows by rowid.
+ * Returns undefined if no name refers to a rowid. The dump includes rowids if the rows would otherwise be renumbered on
+ * load, because full-text tables refer to rows by rowid.
  */
-function hiddenRowid(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): string | undefined {
+function rowidOf(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): Rowid | undefined {
+  const [row] = db.all("SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?", [table]);
+  const taken = new Set(info.map(([name]) => String(name).toLowerCase()));
+  const name = ["rowid", "_rowid_", "oid"].find((name) => !taken.has(name));
+  if (name === undefined || row?.[0] !== 0n) return undefined;
   // A primary key without an index is the rowid itself.
   const isAlias = info.some(([, , position]) => position !== 0n) &&
     db.all("SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'", [table]).length === 0;
-  const [row] = db.all("SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?", [table]);
-  if (isAlias || row?.[0] !== 0n) return undefined;
-  const taken = new Set(info.map(([name]) => String(name).toLowerCase()));
-  const rowid = ["rowid", "_rowid_", "oid"].find((name) => !taken.has(name));
-  if (rowid === undefined) return undefined;
-  const [counts] = db.all(`SELECT count(*), max(${rowid}), min(${rowid}) FROM ${quoteName(table)}`);
+  if (isAlias) return { name, isDumped: false };
+  const [counts] = db.all(`SELECT count(*), max(${name}), min(${name}) FROM ${quoteName(table)}`);
   const isDense = counts?.[0] === 0n || (counts?.[0] === counts?.[1] && counts?.[2] === 1n);
-  return isDense ? undefined : rowid;
+  return { name, isDumped: !isDense };
 }

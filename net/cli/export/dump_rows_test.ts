@@ -17,19 +17,20 @@ const SCALARS = [
   "''",
   "x''",
 ];
-const CODES = [0, 1, 10, 13, 39, 44, 92, 97, 114, 233, 0xfeff, 0x1f600];
+const CODES = [1, 10, 13, 39, 44, 92, 97, 114, 233, 0xfeff, 0x1f600];
 const COLUMNS = ["a", "b", "c", "d"];
 
 function valueOf(random: SeededRandom): string {
   const bytes = `x'${random.bytes(random.integer(1, 4)).toHex()}'`;
-  if (random.chance(0.0005)) {
-    return random.pick([`CAST(${bytes} AS TEXT)`, "char(65533)", "char(55357)"]);
+  if (random.chance(0.001)) {
+    const long = random.pick(["zeroblob(40000)", "hex(zeroblob(20000))"]);
+    return random.pick([`CAST(${bytes} AS TEXT)`, "char(65533)", "char(55357)", "char(97, 0, 98)", long]);
   }
   const text = `char(${Array.from({ length: random.integer(1, 5) }, () => random.pick(CODES))})`;
   return random.pick([random.pick(SCALARS), String(random.integer(-1e6, 1e6) / 7), bytes, text]);
 }
 
-Deno.test("dumped rows keep their values and rowids, wherever the first invalid text is", () => {
+Deno.test("dumped rows keep their values and rowids, wherever the first long value or unusual text is", () => {
   const path = Deno.makeTempFileSync();
   using _removal = { [Symbol.dispose]: () => Deno.removeSync(path) };
   const random = new SeededRandom(1);
@@ -40,11 +41,14 @@ Deno.test("dumped rows keep their values and rowids, wherever the first invalid 
     statement.setReadBigInts(true);
     return statement.all();
   };
-  for (let round = 0; round < 6; round++) {
+  for (let round = 0; round < 20; round++) {
     using original = new DatabaseSync(path);
     const rows = Array.from({ length: 500 }, () => `(${COLUMNS.map(() => valueOf(random))}, zeroblob(1000))`);
     original.exec(`DROP TABLE IF EXISTS t; ${definition}; INSERT INTO t VALUES ${rows}`);
-    original.exec(`DELETE FROM t WHERE rowid % 7 = ${round}`);
+    original.exec(`DELETE FROM t WHERE rowid % 7 = ${round % 10}`);
+    if (round % 3 === 0) {
+      original.exec("INSERT INTO t (rowid) VALUES (-9223372036854775808), (9223372036854775807)");
+    }
     using copy = new CopiedDatabase(path);
     using loaded = new DatabaseSync(":memory:");
     loaded.exec(`${definition}; ${[...dumpRows(copy, "t", 10_000)].join("")}`);

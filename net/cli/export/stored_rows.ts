@@ -1,5 +1,6 @@
 /** Reads a table's exact values. The driver alone would truncate text at NUL, and replace invalid characters. */
 import { Buffer, isUtf8 } from "node:buffer";
+import type { StatementSync } from "node:sqlite";
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
 import type { CopiedDatabase } from "./copied_database.ts";
@@ -26,17 +27,27 @@ const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
 /** Longer text is always read as bytes. */
 const STRING_BYTES_MAX = 1024 * 1024;
 
+/** These limit a page of `ordinaryRows` to about 32 MiB. */
+const PAGE_VALUES = 1_024;
+const PAGED_BYTES_MAX = 32 * 1024;
+
+export interface Rowid {
+  readonly name: string;
+  /** Whether each row is to begin with its rowid. */
+  readonly isDumped: boolean;
+}
+
 /**
  * Yields the rows in storage order, in chunks. Throws if not all of them can be read.
  *
  * @param columns quoted names
- * @param rowid a name for the rowid, if each row is to begin with it
+ * @param rowid undefined if the table has no rowid, or no name for it
  */
 export function* storedRows(
   db: CopiedDatabase,
   table: string,
   columns: readonly string[],
-  rowid: string | undefined,
+  rowid: Rowid | undefined,
 ): Generator<StoredValue[][]> {
   // A table can be as wide as a result, so a random prefix, not another column, distinguishes text from blobs.
   const mark = `'${crypto.randomUUID()}'`;
@@ -47,7 +58,9 @@ export function* storedRows(
     value instanceof Uint8Array && prefix.every((byte, at) => value[at] === byte)
       ? new StoredText(toUtf8(value.subarray(prefix.length), encoding))
       : value;
-  let count = 0;
+  let count = encoding === "UTF-8" && rowid !== undefined
+    ? yield* ordinaryRows(db, table, columns, rowid)
+    : 0;
   const select = (list: string): Iterable<readonly SqlRowArray[]> =>
     db.query(`SELECT ${list} FROM ${quoteName(table)} NOT INDEXED LIMIT -1 OFFSET ${count}`).rows;
   // Searching for non-ASCII text is slow, so it starts only after the driver may have replaced a character.
@@ -57,7 +70,7 @@ export function* storedRows(
       `instr(CAST(${name} AS BLOB), x'00')${isCareful ? ` OR ${name} GLOB ${NON_ASCII}` : ""}), ` +
       `CAST(${mark} || ${name} AS BLOB), ${name})`
     );
-    const rowids = rowid === undefined ? undefined : Iterator.from(select(rowid)).flatMap((rows) => rows);
+    const rowids = rowid?.isDumped ? Iterator.from(select(rowid.name)).flatMap((rows) => rows) : undefined;
     let isDone = true;
     for (const rows of select(results.join(", "))) {
       isDone = isCareful || !rows.some((row) => row.some(hasReplacement));
@@ -75,6 +88,38 @@ export function* storedRows(
   throw new Error(
     `Cannot dump table ${table}: only ${count} of ${total} rows could be read; copy the database with walraft backup`,
   );
+}
+
+/**
+ * Yields the rows up to the first page with a long value or with text that the driver would change, and returns their
+ * number. The driver takes half the time for a whole result that it takes for an iteration.
+ */
+function* ordinaryRows(
+  db: CopiedDatabase,
+  table: string,
+  columns: readonly string[],
+  rowid: Rowid,
+): Generator<StoredValue[][], number> {
+  const results = columns.map((name) =>
+    `iif(CASE typeof(${name}) WHEN 'blob' THEN length(${name}) > ${PAGED_BYTES_MAX} WHEN 'text' THEN ` +
+    `octet_length(${name}) > ${PAGED_BYTES_MAX} OR instr(CAST(${name} AS BLOB), x'00') END, char(65533), ${name})`
+  );
+  const sql = `SELECT ${[rowid.name, ...results]} FROM ${quoteName(table)} NOT INDEXED ` +
+    `WHERE ${rowid.name} >= ? ORDER BY ${rowid.name} LIMIT ${Math.ceil(PAGE_VALUES / columns.length)}`;
+  let statement: StatementSync | undefined;
+  for (let [count, from] = [0, -(2n ** 63n)];;) {
+    let rows: SqlValue[][];
+    try {
+      rows = (statement ??= db.prepare(sql)).all(from) as unknown as SqlValue[][];
+    } catch {
+      // The result is too wide, `from` exceeds 64 bits, or the table is corrupt, which the caller reports.
+      return count;
+    }
+    if (rows.length === 0 || rows.some((row) => row.some(hasReplacement))) return count;
+    from = rows.at(-1)![0] as bigint + 1n;
+    count += rows.length;
+    yield rowid.isDumped ? rows : rows.map((row) => row.slice(1));
+  }
 }
 
 const hasReplacement = (value: SqlValue): boolean => typeof value === "string" && value.includes("\ufffd");

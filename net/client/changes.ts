@@ -1,6 +1,6 @@
 /** Implements `Database.changes`. */
 import { callLimits } from "./calls/call_limits.ts";
-import type { Json } from "./calls/attempt.ts";
+import type { BodyParser, Json } from "./calls/attempt.ts";
 import { Consumers } from "./consumers.ts";
 import type { QueryTarget } from "./query_calls.ts";
 import { toNodeTimeoutMs } from "./values/call_arguments.ts";
@@ -110,6 +110,7 @@ const CONSUMER_PAUSE_MS = 200;
 export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tables>> {
   readonly #target: QueryTarget;
   readonly #options: ChangesOptions<Tables>;
+  #parser: BodyParser | undefined;
 
   constructor(target: QueryTarget, options: ChangesOptions<Tables>) {
     knownOptions("changes", options, OPTIONS);
@@ -118,6 +119,11 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
     }
     this.#target = target;
     this.#options = options;
+  }
+
+  /** @internal Lets the command read the text of each response. */
+  static useParser(feed: ChangeFeed, parser: BodyParser): void {
+    feed.#parser = parser;
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Change<Tables>, void, undefined> {
@@ -203,6 +209,7 @@ export class ChangeFeed<Tables = AnyTables> implements AsyncIterable<Change<Tabl
       method: "GET",
       path: `${path}/changes?${query}`,
       marksReals: integers === "bigint",
+      parser: this.#parser,
       isWrite: false,
       repeat: "always",
       purpose: "any",

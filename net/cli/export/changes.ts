@@ -1,11 +1,16 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Change, SqlValue } from "../../client/mod.ts";
+import { ChangeFeed } from "../../client/changes.ts";
 import { encodeParameter } from "../../client/values/json_values.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { formatName, formatRow } from "../diff/diff_text.ts";
+import { ChangeLines } from "./change_lines.ts";
+
+/** Reading every row is faster in larger batches, unless the command must decode them. */
+const INITIAL_LIMIT = 4_000;
 
 export const CHANGES = clientCommand({
   name: "changes",
@@ -64,14 +69,17 @@ the given index. The position for the next run is printed to standard error.`,
       until,
       tables,
       follow,
+      limit: json && after === "0" ? INITIAL_LIMIT : undefined,
       integers: "bigint",
       signal,
     });
+    const lines = new ChangeLines();
+    if (json) ChangeFeed.useParser(feed, lines);
     let position = after === undefined || history === undefined || after.includes("@")
       ? after
       : `${after}@${history}`;
     for await (const batch of feed.batches()) {
-      output.stdout(batch.changes.map(json ? toJson : toText).join(""));
+      output.stdout(lines.text + batch.changes.map(json ? toJson : toText).join(""));
       position = batch.position;
     }
     if (position !== undefined && consumer === undefined) {
@@ -87,7 +95,7 @@ function markReal(value: SqlValue): SqlValue | { real: number } {
 }
 
 /** Values use the HTTP API's encoding. They are replaced in place. */
-function toJson(change: Change): string {
+export function toJson(change: Change): string {
   for (const row of change.op === "reset" ? [] : [change.key, change.old, change.new]) {
     const values: Record<string, unknown> = row ?? {};
     for (const name of Object.keys(values)) {

@@ -40,6 +40,8 @@ export interface Call extends CallLimits {
   readonly accept?: string;
   /** Whether to apply `markReals` to the response, to distinguish reals such as 3.0 from integers. */
   readonly marksReals?: boolean;
+  /** Replaces `JSON.parse` for the response to a GET request. */
+  readonly parser?: BodyParser | undefined;
   /**
    * If set, a successful response's body is not parsed. It goes to the sink that this function returns for
    * each attempt, and the call resolves to an empty object.
@@ -187,7 +189,7 @@ export async function sendAttempt(runtime: Runtime, attempt: Attempt): Promise<J
     stopListening();
   }
   if (response.ok && attempt.wantsStream) return response as Response;
-  return toResponse(attempt, response.status, joinedText(chunks));
+  return toResponse(attempt, response.status, joinedText(chunks), attempt.call.parser);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Compares long INSERT statements of literals with the same values in parentheses, which take the ordinary path. */
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, ok, throws } from "node:assert/strict";
+import { LIMITS } from "../../core/base/limits.ts";
 import { readStatement } from "../../net/protocols/mysql/sql/grammar/statement.ts";
 import { LiteralRow } from "../../net/protocols/mysql/sql/grammar/literal_rows.ts";
 import { MysqlTokens } from "../../net/protocols/mysql/sql/mysql_tokens.ts";
@@ -115,4 +116,64 @@ Deno.test("only the literal rows of a long INSERT drop their tokens, and they re
     [dropped![0], ...dropped!.slice(-6), kept!.at(-6)].map((row) => row instanceof LiteralRow),
     [false, true, false, false, false, true, false, false],
   );
+});
+
+const PLAIN_VALUES = [
+  "1",
+  "-2.50",
+  "NULL",
+  "''",
+  "'a''),('",
+  String.raw`'\\'`,
+  String.raw`'\',\n'`,
+  " 7",
+  "'\xe9\n'",
+];
+const OTHER_PARTS = [
+  "'",
+  "\\",
+  "(",
+  ")",
+  ",",
+  ";",
+  "-",
+  "--",
+  "/*",
+  "*/",
+  ".",
+  "e5",
+  "x",
+  "?",
+  " ",
+  "9".repeat(300),
+];
+
+Deno.test("skipping a row of plain literals gives the same tokens and errors as reading it", () => {
+  const random = new SeededRandom(1);
+  const valueOf = (): string =>
+    random.pick(PLAIN_VALUES) + (random.chance(0.1) ? random.pick(OTHER_PARTS) : "");
+  const outcomeOf = (sql: string): unknown => {
+    try {
+      return readStatement(new MysqlTokens(sql), false).tokens.slice(500)
+        .map(({ kind, text, gap, start, end, inner }) => ({ kind, text, gap, start, end, inner }));
+    } catch (error) {
+      return String(error);
+    }
+  };
+  for (let round = 0; round < 1_000; round++) {
+    const rows = Array.from(
+      { length: 3 },
+      () => `(${Array.from({ length: random.integer(0, 3) }, valueOf)})`,
+    );
+    const rest = `INTO t VALUES ${"(1),".repeat(250)}${rows}`;
+    deepStrictEqual(outcomeOf(`INSERT ${rest}`), outcomeOf(`SELECT ${rest}`), rows.join());
+  }
+});
+
+Deno.test("skipped rows count toward a statement's token limit", () => {
+  const read = (rows: number) =>
+    readStatement(new MysqlTokens(`INSERT t VALUES ${"(1, -1),".repeat(rows)}`), false);
+  const rowsMax = Math.floor((LIMITS.requestValuesMax - 3) / 7);
+  read(rowsMax);
+  throws(() => read(rowsMax + 1));
 });

@@ -81,6 +81,7 @@ class Level {
    */
   readonly #longest = new Uint32Array(STRENGTHS);
   readonly #running = new Uint32Array(STRENGTHS);
+  #hasOperator = false;
   #operandDepth = 0;
   #deepest = 0;
 
@@ -91,6 +92,7 @@ class Level {
   }
 
   operator(strength: number): void {
+    this.#hasOperator = true;
     const run = this.#running[strength]! + 1;
     this.#running[strength] = run;
     if (run > this.#longest[strength]!) this.#longest[strength] = run;
@@ -103,10 +105,13 @@ class Level {
 
   endExpression(): void {
     let depth = this.#operandDepth + 1;
-    for (const run of this.#longest) depth += run;
+    if (this.#hasOperator) {
+      for (const run of this.#longest) depth += run;
+      this.#longest.fill(0);
+      this.#running.fill(0);
+      this.#hasOperator = false;
+    }
     if (depth > this.#deepest) this.#deepest = depth;
-    this.#longest.fill(0);
-    this.#running.fill(0);
     this.#operandDepth = 0;
   }
 

@@ -41,7 +41,7 @@ export const NOTHING_INSIDE: readonly MysqlToken[] = [];
 
 /** Sticky token patterns, tried in order. Each applies only if the token's first character matches `first`. */
 const PATTERNS: readonly (readonly [TokenKind, first: RegExp, whole: RegExp])[] = [
-  ["blob", /[xX0]/, /[xX]'([0-9A-Fa-f]*)'|0x([0-9A-Fa-f]+)/y],
+  ["blob", /[xX0]/, /[xX]'[0-9A-Fa-f]*'|0x[0-9A-Fa-f]+/y],
   ["variable", /@/, /@(?:`[^`]+`|@?[\w$.]*)/y],
   ["word", /[A-Za-z_$\x80-\xff]/, /[A-Za-z_$\x80-\xff][\w$\x80-\xff]*/y],
   ["number", /[\d.]/, /\d[\w.]*|\.\d\w*/y],
@@ -62,6 +62,11 @@ const BEGINS_GAP = Array.from(
 );
 
 const BITS = /[bB]'([01]{0,64})'/y;
+/**
+ * A dump's usual value with the comma or parenthesis after it. The bounds keep a number below `NAME_LENGTH_MAX`, and the
+ * pattern's stack small.
+ */
+const PLAIN_VALUE = / ?(?:-?\d{1,99}(?:\.\d{1,99})?|NULL|'[^'\\]*(?:(?:''|\\[^])[^'\\]*){0,99}')[,)]/y;
 const SPACE = /[ \t\n\r\f]+/y;
 /** In MySQL, `--` starts a comment only if whitespace follows. Otherwise it is two minus signs. */
 const LINE_COMMENT = /(?:#|--(?=[\0-\x20]|$))[^\n]*/y;
@@ -134,6 +139,28 @@ export class MysqlTokens {
     return copy;
   }
 
+  /**
+   * Skips the rest of a row, including its closing parenthesis, if it has only plain literals.
+   * @returns the number of skipped tokens, which is 0 for any other row
+   */
+  skipPlainRow(): number {
+    const text = this.#text;
+    let count = 0;
+    for (let at = PLAIN_VALUE.lastIndex = this.#position; !this.#isAhead && PLAIN_VALUE.test(text);) {
+      count += text[text[at] === " " ? at + 1 : at] === "-" ? 3 : 2;
+      at = PLAIN_VALUE.lastIndex;
+      if (text[at - 1] === ",") continue;
+      this.#position = at;
+      return count;
+    }
+    return 0;
+  }
+
+  /** The offset after the last token that was read or skipped. */
+  get position(): number {
+    return this.#position;
+  }
+
   /** Returns the client's original text between two offsets. */
   textOf(start: number, end: number): string {
     return this.#text.slice(start, end);
@@ -195,11 +222,12 @@ export class MysqlTokens {
     if (bits !== undefined) {
       return this.#token("number", String(BigInt(`0b${bits[1] || "0"}`)), gap, start);
     }
-    for (const [kind, , pattern] of PATTERNS_FOR[this.#text.charCodeAt(this.#position)]!) {
-      const match = this.#match(pattern);
-      if (match === undefined) continue;
-      if (kind !== "blob") return this.#token(kind, nameOf(match[0]), gap, start);
-      const digits = match[1] ?? match[2]!;
+    for (const { 0: kind, 2: pattern } of PATTERNS_FOR[this.#text.charCodeAt(this.#position)]!) {
+      pattern.lastIndex = start;
+      if (!pattern.test(this.#text)) continue;
+      const text = this.#text.slice(start, this.#position = pattern.lastIndex);
+      if (kind !== "blob") return this.#token(kind, nameOf(text), gap, start);
+      const digits = text.slice(2, first === "0" ? undefined : -1);
       return this.#token(kind, digits.length % 2 === 0 ? digits : `0${digits}`, gap, start);
     }
     throw new Error("Unreachable: the last token pattern matches any character");

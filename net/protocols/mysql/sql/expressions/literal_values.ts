@@ -21,19 +21,18 @@ import { constant, type Context, type Value } from "./value.ts";
 const NUMBER = /^\d*(?:\.(\d*))?(e[+-]?\d+)?$/i;
 
 export function numberLiteral(context: Context, text: string): Value {
-  if (/^0b[01]{1,63}$/.test(text)) return numberLiteral(context, String(BigInt(text)));
-  const [isNumber, fraction, exponent] = NUMBER.exec(text) ?? [];
+  if (text[1] === "b" && /^0b[01]{1,63}$/.test(text)) return numberLiteral(context, String(BigInt(text)));
+  const { 0: isNumber, 1: fraction, 2: exponent } = NUMBER.exec(text) ?? [];
+  const value = numberOfDigits(text);
   // SQLite reports the error, or accepts a form of its own such as 1_000.
-  if (isNumber === undefined || !Number.isFinite(Number(text))) return { sql: text, type: UNKNOWN };
-  if (exponent !== undefined) return { sql: text, type: DOUBLE, constant: Number(text) };
+  if (isNumber === undefined || !Number.isFinite(Number(value))) return { sql: text, type: UNKNOWN };
+  if (exponent !== undefined) return { sql: text, type: DOUBLE, constant: value };
   if (fraction === undefined && (text.length < 19 || isInt64(BigInt(text)))) {
-    const value = numberOfDigits(text);
     const bits = Math.min(Math.ceil(Math.log2(Number(value) + 1)), 63);
     return { sql: text, type: { kind: "integer", bits, isUnsigned: false }, constant: value };
   }
   const scale = Math.min(fraction?.length ?? 0, DECIMAL_SCALE_MAX);
   if (!fitsNumber(text)) return constant(context, digitsOf(decimalOf(text), scale), digitsType(scale));
-  const value = numberOfDigits(text);
   // SQLite would read 12345678901234567.00 as a double and change its last digit.
   return {
     sql: typeof value === "bigint" ? String(value) : text,

@@ -21,7 +21,7 @@ export class LiteralRow implements MysqlToken {
   readonly #source: MysqlTokens;
 
   /** @param source positioned after the opening parenthesis */
-  constructor({ gap, start, end }: MysqlToken, source: MysqlTokens) {
+  constructor({ gap, start, end }: Pick<MysqlToken, "gap" | "start" | "end">, source: MysqlTokens) {
     this.gap = gap;
     this.start = start;
     this.end = end;

@@ -65,6 +65,13 @@ export function readStatement(source: MysqlTokens, isPrepared: boolean): Stateme
         const { text, gap, start, end } = token;
         const group = { kind: "group" as const, text, word: "", gap, start, end, inner: [] };
         rowSource = isInValues && open.length === 0 && count > KEPT_TOKENS_MAX ? source.copy() : undefined;
+        const skipped = rowSource === undefined ? 0 : source.skipPlainRow();
+        if (skipped > 0) {
+          if ((count += skipped) > LIMITS.requestValuesMax) throw tooLong();
+          list.push(new LiteralRow({ gap, start, end: source.position }, rowSource!));
+          rowSource = undefined;
+          continue;
+        }
         list.push(group);
         open.push({ group, list });
         list = group.inner;

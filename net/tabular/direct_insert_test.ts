@@ -80,6 +80,10 @@ Deno.test("a direct insert has the same rows, triggers, notes and errors as a st
       else [successCount, directCount] = [successCount + 1, directCount + Number(await version() === before)];
     }
     ok(errors.size > 5 && errors.size < 30, [...errors].join("\n"));
+    ok(
+      [...errors].some((error) => /line \d+: CHECK|line \d+: NOT NULL/.test(String(error))),
+      [...errors].join("\n"),
+    );
     // A busy machine can make an import give way.
     ok(directCount > successCount / 2, `only ${directCount} of ${successCount} imports were direct`);
   }));
@@ -126,4 +130,13 @@ Deno.test("a direct insert whose commit has an unknown outcome is not repeated",
     });
     await rejects(load(losing, "id\n1\n", 1e9), /the rows may have been imported/);
     deepStrictEqual(await rowsOf(database, "SELECT id FROM t"), [[1]]);
+  }));
+
+Deno.test("an import inside the user's transaction is never direct", () =>
+  ClientCluster.with(1, TABLE, async ({ client }) => {
+    const inside = replacing<ImportDatabase>(client.database("main"), {
+      isInTransaction: true,
+      transaction: () => Promise.reject(new Error("direct")),
+    });
+    deepStrictEqual((await load(inside, "id\n1\n", 1e9)).rows, 1);
   }));

@@ -94,7 +94,8 @@ Deno.test("replacing a referenced table", (test) =>
         const read = async (sql: string) =>
           (await database.query(sql, [], { rows: "arrays" })).rows.join(" ");
         const objects = await read("SELECT name FROM sqlite_schema");
-        const source = memoryFile(file, "author.csv");
+        // A large file must not be inserted directly, which would run the foreign key actions.
+        const source = { ...memoryFile(file, "author.csv"), bytes: 1e9 };
         const plan = await inspectFile(source, { header: true });
         const imported = importRows(database, "author", source, plan, { replace: true });
         if (error !== undefined) await assert.rejects(imported, error);

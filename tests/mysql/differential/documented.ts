@@ -85,7 +85,8 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       mapped(tested, (tree) => tree, (value) => value.replace(/\p{Cc}/gu, "x")),
     (tested, text) => text.includes("CONCAT") && wrapped(tested, /^bin 0?x/, "HEX($)"),
   ],
-  "Malformed values": [
+  "MySQL quirks": [
+    // The first six concern malformed values.
     (tested, text) =>
       /COALESCE|IFNULL|IF\(|CASE|UNIX_TIMESTAMP|%x-%v/.test(text) &&
       replaced(tested, /'(?:2026-(?:13-01|02-30|00-10)|0000-00-00)/g, () => "'2020-01-10"),
@@ -102,8 +103,6 @@ export const DOCUMENTED: Readonly<Record<string, readonly Classifier[]>> = {
       ),
     (tested, text) =>
       text.includes("PIPES_AS_CONCAT") && HAS_DATE.test(text) && wrapped(tested, /^bool /, "($)"),
-  ],
-  "MySQL quirks": [
     (tested) => replaced(tested, /EXTRACT\(DAY_MINUTE/g, () => "EXTRACT(HOUR_MINUTE"),
     (tested, text) =>
       /JSON|MEMBER|->|CONCAT|LPAD/.test(text) &&

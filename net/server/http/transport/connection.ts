@@ -55,7 +55,7 @@ export interface HttpConnectionDeps {
    */
   readonly shedsBeforeMs?: Milliseconds;
   /** Resolves with the response to a request that found no slot, once it is its turn. */
-  refusal(limit: ReachedLimit): Promise<HttpResponse>;
+  refusal(limit: ReachedLimit, body?: Uint8Array | BodyReader): Promise<HttpResponse>;
   /** Reports an internal error whose details cannot be sent to the client. */
   onFailure(error: unknown): void;
 }
@@ -176,7 +176,7 @@ export class HttpConnection implements ServedConnection {
     if (turn !== undefined) await turn;
     if (io.isClosed) return false;
     if (limit === undefined && !request.isBodyRead) io.enlarge();
-    const result = limit === undefined ? this.#handle(request) : this.#deps.refusal(limit);
+    const result = limit === undefined ? this.#handle(request) : this.#deps.refusal(limit, request.body);
     // Start reading the next request now, in order to detect a client disconnect.
     if (request.isBodyRead && limit === undefined && (result instanceof Promise || isStream(result.body))) {
       io.readAhead();

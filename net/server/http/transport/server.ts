@@ -18,7 +18,7 @@ import {
 } from "./connection.ts";
 import { ConnectionIo } from "./connection_io.ts";
 import { errorResponse } from "../error_response.ts";
-import type { HttpHandler, HttpResponse } from "../http_message.ts";
+import type { BodyReader, HttpHandler, HttpResponse } from "../http_message.ts";
 import type { HttpMetrics } from "../metrics.ts";
 import { writeResponse } from "./response_writer.ts";
 
@@ -57,8 +57,9 @@ const DEFAULT_LIMITS: HttpServerLimits = {
   connectionCountMax: LIMITS.connectionCountMax,
 };
 
-/** A request that finds no slot is not parsed, so its timeout is unknown. */
+/** The longest time that a request without a slot waits for its error. */
 const REFUSAL_WAIT_MS_MAX = 1_000;
+const UTF8 = new TextDecoder();
 
 /** An HTTP/1.1 server that limits how much time and memory each client can consume. */
 export class HttpServer implements HttpConnectionDeps {
@@ -167,8 +168,8 @@ export class HttpServer implements HttpConnectionDeps {
     this.#events?.event("http_request_failed", { error: stackOf(error) });
   }
 
-  async refusal(limit: ReachedLimit): Promise<HttpResponse> {
-    await this.#refusals.wait(REFUSAL_WAIT_MS_MAX);
+  async refusal(limit: ReachedLimit, body?: Uint8Array | BodyReader): Promise<HttpResponse> {
+    await this.#refusals.wait(refusalWaitMs(body));
     await this.metrics.memory.intake?.beforeRefusal();
     return errorResponse(this.#oneTooMany(limit), "json");
   }
@@ -203,6 +204,14 @@ export class HttpServer implements HttpConnectionDeps {
       io.close();
     }
   }
+}
+
+/** Such a request is not parsed. A wrong match only makes its error arrive sooner. */
+export function refusalWaitMs(body: Uint8Array | BodyReader | undefined): Milliseconds {
+  const timeoutMs = body instanceof Uint8Array
+    ? /"timeout_ms": ?(\d+)/.exec(UTF8.decode(body))?.[1]
+    : undefined;
+  return Math.min(REFUSAL_WAIT_MS_MAX, Number(timeoutMs ?? Infinity));
 }
 
 function needsTls(): NodeError {

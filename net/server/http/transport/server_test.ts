@@ -5,6 +5,7 @@ import { ErrorResponse } from "../../api/response_schemas.ts";
 import { type RawClient, type RawResponse, serverFixture } from "../../../../tests/support/http_fixture.ts";
 import { advanceUntil, until, untilIoSettles, within } from "../../../../tests/support/waits.ts";
 import type { HttpHandler, HttpRequest } from "../http_message.ts";
+import { refusalWaitMs } from "./server.ts";
 
 type Fixture = ReturnType<typeof serverFixture>;
 
@@ -703,6 +704,12 @@ Deno.test("at the limit, no connection is closed, established ones keep their sl
     undefined,
     { connectionCountMax: 4, waitingCountMax: 8 },
   ));
+
+Deno.test("the error for a request without a slot waits no longer than that request's timeout", () => {
+  const bodies = ['{"sql":"SELECT 1","timeout_ms":250}', '{"timeout_ms": 30}', '{"timeout_ms":5000}', "{}"];
+  const waitsMs = bodies.map((body) => refusalWaitMs(new TextEncoder().encode(body)));
+  assert.deepEqual([...waitsMs, refusalWaitMs(undefined)], [250, 30, 1_000, 1_000, 1_000]);
+});
 
 Deno.test("on a crowded port, newcomers take turns without reconnecting", () =>
   withServer(

@@ -534,3 +534,10 @@ Deno.test("parseCommandLine() requires an ID and a change for member", () => {
     assertRejected(/specify the node name or ID/, `member ${id} --weight 1`);
   }
 });
+
+Deno.test("a command for many databases rejects a second --database, instead of skipping the first", () => {
+  for (const command of ["migrate m", "deploy p.ts", "shell -c x", "dev"]) {
+    assertRejected(/write --databases a b$/, `${command} --database a --database b`);
+  }
+  assert.ok(parse("migrate m --database a --database a"));
+});

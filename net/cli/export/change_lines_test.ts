@@ -11,7 +11,7 @@ const SCALARS = [null, 7, -(2n ** 63n), 0.1, 1e-7, 1e17, -0, { real: -3 }, Infin
 const TEXTS = ['"},{"op":"', "},{", '"}],"', "}],", '{"real":3.0}', "3.0,", "\\", '"', "\n\0", "é😀", "$&"];
 const TABLE = `CREATE TABLE t (id INTEGER PRIMARY KEY, op, position, real, "}],")`;
 
-Deno.test("the lines that are cut from a response equal those of its decoded changes", () =>
+Deno.test("cutting lines from a response and printing its decoded changes give the same text", () =>
   ClientCluster.with(1, TABLE, async ({ client }) => {
     const random = new SeededRandom(1);
     const database = client.database("main");

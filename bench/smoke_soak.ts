@@ -157,7 +157,7 @@ smokeTest("overload_bench: queries succeed next to a busy process, and executors
 
 smokeTest("flood_bench: requests succeed, and every acknowledged write is stored", async () => {
   const args = ["--runs", "1", "--tenants", "3", "--seconds", "1", "--factor", "1", "--timeout-ms", "30000"];
-  match(await outputOf("flood/flood_bench.ts", args), /\| ok \d+/);
+  match(await outputOf("flood/flood_bench.ts", args), /\| +ok \d+/);
 });
 
 smokeTest("idle_database_bench: an idle database costs less than 2 KB", async () => {

@@ -116,7 +116,10 @@ function waysToRestore(
       using file = await Deno.open(fetched.path);
       await file.sync();
     },
-    async () => strictEqual((await restore(cluster, ["shop", url, "--replace"], environment)).err, ""),
+    async () => {
+      const args = ["shop", url, "--replace", "--keep-copy=false"];
+      strictEqual((await restore(cluster, args, environment)).err, "");
+    },
   ];
 }
 

@@ -167,7 +167,8 @@ Deno.test("a draft stores short numbers as SQLite parses them", async () => {
     const value = (random.next() - 0.5) * 10 ** random.integer(0, 12);
     return value.toFixed(13).slice(0, 15);
   });
-  ok(await isKept(`value\n${numbers.join("\n")}`));
+  // Without a type, this many numbers with trailing zeros would be ambiguous.
+  ok(await isKept(`value\n${numbers.join("\n")}`, { types: { value: "real" } }));
 });
 
 Deno.test("a draft removes its directory", async () => {

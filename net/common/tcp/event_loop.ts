@@ -12,13 +12,36 @@ export interface EventLoop {
 
 /** A firewall may drop the connection that forces a poll. */
 const POLL_MS_MAX = 100;
+/**
+ * After this many consecutive failures, only one poll per interval tries to connect, because each dropped connection stops
+ * the clients for `POLL_MS_MAX`. A few timeouts also occur in a flood.
+ */
+const FAILURES_MAX = 10;
+const RETRY_MS = 5_000;
 
 export const DENO_LOOP: EventLoop = {
   nowMs: () => performance.now(),
   endOfTurn: setImmediate,
-  // A serving process may not connect, and file descriptors can run out. A timer causes a poll unless the process is busy.
-  poll: () => connectToSelf().catch(() => setTimeout(1)).then(() => setImmediate()),
+  poll: pollerOf(connectToSelf, () => performance.now()),
 };
+
+/**
+ * A serving process may not connect, file descriptors can run out, and a firewall may drop the connection. A timer then
+ * causes the poll, unless the process is busy.
+ */
+export function pollerOf(connect: () => Promise<void>, nowMs: () => Milliseconds): EventLoop["poll"] {
+  let [failureCount, retryMs] = [0, -Infinity];
+  const connects = async (): Promise<boolean> => {
+    if (nowMs() < retryMs) return false;
+    failureCount = await connect().then(() => 0, () => failureCount + 1);
+    if (failureCount >= FAILURES_MAX) retryMs = nowMs() + RETRY_MS;
+    return failureCount === 0;
+  };
+  return async () => {
+    if (!await connects()) await setTimeout(1);
+    await setImmediate();
+  };
+}
 
 /**
  * Deno does not poll the kernel while timers or immediates keep it busy, and a file operation can complete without a poll.

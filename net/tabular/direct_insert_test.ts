@@ -140,3 +140,9 @@ Deno.test("an import inside the user's transaction is never direct", () =>
     });
     deepStrictEqual((await load(inside, "id\n1\n", 1e9)).rows, 1);
   }));
+
+Deno.test("an error names the right line if the failed statement keeps its earlier rows", () =>
+  ClientCluster.with(1, "CREATE TABLE t (id UNIQUE ON CONFLICT FAIL)", async ({ db }) => {
+    for (const bytes of [1, 1e9]) await rejects(load(db, "id\n1\n2\n3\n2\n4\n", bytes), /line 5: UNIQUE/);
+    deepStrictEqual(await rowsOf(db, "SELECT id FROM t"), []);
+  }));

@@ -32,8 +32,8 @@ export function rejectedRowError(error: WalraftError, file: string, line: number
 
 /**
  * Finds the line of the rejected row. This function repeats the copy in a transaction that is always rolled
- * back, and does a binary search within the failing slice of rows. A failed statement changes nothing, so the
- * search can resume after the last successful statement. Each row is therefore copied only about twice.
+ * back, and does a binary search within the failing slice of rows. A failed copy changes nothing, so the
+ * search can resume after the last successful one. Each row is therefore copied only about twice.
  * @returns undefined if the same failure does not occur again
  */
 export async function findRejectedLine(
@@ -53,8 +53,8 @@ export async function findRejectedLine(
     }
     for (const { sql, params } of steps.prepare(!isForeignKey)) await tx.run(sql, params);
     const fails = async (from: number, to: number): Promise<boolean> => {
-      const { sql, params } = steps.copy(from, to);
-      return await tx.run(sql, params).then(() => false, (thrown: unknown) => {
+      // A batch of several statements is atomic. A single one keeps its earlier rows after ON CONFLICT FAIL or RAISE(FAIL).
+      return await tx.batch([steps.copy(from, to), "SELECT 1"]).then(() => false, (thrown: unknown) => {
         const isSame = isRejectedRow(thrown) &&
           (isForeignKey ? /FOREIGN KEY/.test(thrown.message) : problemOf(thrown) === problemOf(error));
         if (isSame) return true;

@@ -72,8 +72,8 @@ export async function runTransaction<T>(
     } catch (error) {
       await tx.end();
       const rolledBack = stream.rollback();
-      // Do not wait for the rollback of a lost transaction, since its node may be down.
-      if (!stream.isLost) await rolledBack;
+      // The node of a lost transaction may be down. After an abort, the rollback is awaited only briefly.
+      if (!stream.isLost || signal.aborted) await rolledBack;
       // A key that the caller did not ask for must not prevent the commit.
       if (isCommitting && limitOf(error) === "idempotency_key_bytes") key = undefined;
       else if (!stream.isLost || signal.aborted) throw error;

@@ -1,6 +1,8 @@
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
+import type { Fetch } from "../calls/runtime.ts";
+import { Client } from "../client.ts";
 import type { Database } from "../database.ts";
 
 const INSERT = "INSERT INTO t VALUES (NULL)";
@@ -28,6 +30,46 @@ Deno.test("an abort between statements rolls back without waiting for the applic
     await rejects(tx.execute(INSERT), { code: "cancelled" });
     await rejects(tx.commit(), { code: "cancelled" });
     equal(await count(db), 2);
+  }));
+
+Deno.test("an aborted transaction fails only after its rollback, so that the program may exit", () =>
+  withCluster(async ({ runtime }) => {
+    for (const isSending of [false, true]) {
+      const controller = new AbortController();
+      let isClosed = false;
+      const fetch: Fetch = async (url, init) => {
+        if (String(init.body).includes("DELETE")) {
+          controller.abort();
+          throw controller.signal.reason;
+        }
+        const response = await runtime.fetch(url, init);
+        isClosed ||= String(init.body).includes('"close"');
+        return response;
+      };
+      const db = new Client("http://127.0.0.1:8001", {}, { ...runtime, fetch }).database("main");
+      const call = db.transaction(async (tx) => {
+        await tx.execute(INSERT);
+        if (isSending) await tx.execute("DELETE FROM t");
+        controller.abort();
+      }, { signal: controller.signal });
+      await rejects(call, { code: "cancelled" });
+      ok(isClosed, `isSending: ${isSending}`);
+    }
+  }));
+
+Deno.test("an abort waits only briefly for a rollback that gets no response", () =>
+  withCluster(async ({ runtime }) => {
+    const controller = new AbortController();
+    const fetch: Fetch = (url, init) =>
+      controller.signal.aborted ? new Promise(() => {}) : runtime.fetch(url, init);
+    const db = new Client("http://127.0.0.1:8001", {}, { ...runtime, fetch }).database("main");
+    const startMs = runtime.nowMs();
+    const call = db.transaction(async (tx) => {
+      await tx.execute(INSERT);
+      controller.abort();
+    }, { signal: controller.signal });
+    await rejects(call, { code: "cancelled" });
+    ok(runtime.nowMs() - startMs < 1_000);
   }));
 
 Deno.test("an abort as a response arrives releases the lock, and never hides a commit", () =>

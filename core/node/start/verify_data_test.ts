@@ -1,6 +1,7 @@
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { SimDisk } from "../../../tests/support/sim_disk.ts";
+import { DIRECTORY_VERSIONS } from "../../base/versions.ts";
 import { verifyData } from "./verify_data.ts";
 
 /** Returns the disk of a cleanly stopped node, with a checkpoint and a log. */
@@ -44,4 +45,14 @@ Deno.test("verifyData() identifies each corrupt file", async () => {
     const corrupt = (await verifyData(disk)).filter(({ state }) => state === "damaged");
     ok(corrupt.some((finding) => finding.what.startsWith(what)), `${what}: ${JSON.stringify(corrupt)}`);
   }
+});
+
+Deno.test("verifyData() rejects a newer release's data directory instead of reporting it as corrupt", async () => {
+  const disk = await stoppedDisk();
+  const identity = JSON.stringify({ formatVersion: DIRECTORY_VERSIONS.max + 1 });
+  disk.putFile("node.json", new TextEncoder().encode(identity));
+  await rejects(
+    verifyData(disk),
+    /it has version \d+; start this node with the newer walraft that wrote it$/,
+  );
 });

@@ -6,7 +6,7 @@ import { RELEASES, releaseStep } from "../cluster/older_program.ts";
 const DIRECTORY = "tests/formats";
 const PRESENT = fileURLToPath(new URL(".", import.meta.url));
 
-/** The golden files under `v1`, `v2`, …, `archive` and `modules`, by path. */
+/** The golden files, by path. `types` holds programs, and older releases kept their API in `surface`. */
 function goldenFiles(root: string): Map<string, string> {
   const found = new Map<string, string>();
   const visit = (directory: string): void => {
@@ -16,7 +16,9 @@ function goldenFiles(root: string): Map<string, string> {
       else found.set(path, Deno.readFileSync(`${root}/${path}`).toHex());
     }
   };
-  for (const { name } of Deno.readDirSync(root)) if (/^(v\d+|archive|modules)$/.test(name)) visit(name);
+  for (const { name, isDirectory } of Deno.readDirSync(root)) {
+    if (isDirectory && name !== "types" && name !== "surface") visit(name);
+  }
   return found;
 }
 

@@ -12,7 +12,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "main.ts": "build/compile cluster/command_line cluster/executors cluster/serving_test embedded/",
   "bench/": "bench/",
 
-  "core/archive/": "archive/ cluster/restored_indexes cluster/fleet_disasters sim/sim_ sim/clone",
+  "core/archive/":
+    "archive/ cluster/restored_indexes cluster/fleet_disasters cluster/upgrade_stored sim/sim_ sim/clone",
   "core/base/": "core/node/ node/ cluster/limits contracts/ formats/",
   "core/codec/": "core/log/ formats/ cluster/executors",
   "core/executor/":
@@ -30,7 +31,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/group/timers/": "cluster/jobs_test",
   "core/group/writes/": "cluster/large_transactions cluster/write_options grpsqlite/ isolation/",
   "core/host/": "contracts/ cluster/executors cluster/surroundings",
-  "core/log/": "core/node/ node/ formats/ sim/sim_ sim/canaries",
+  "core/log/": "core/node/ node/ formats/ cluster/upgrade_stored sim/sim_ sim/canaries",
   "core/mount/": "mount/ cluster/mount_ sim/mount_",
   "core/node/": "node/ sim/sim_ sim/bootstrap cluster/queued_writes cluster/upgrade_features cluster/write_",
   "core/node/fleet/": "core/group/fleet/ cluster/fleet_ sim/fleet",

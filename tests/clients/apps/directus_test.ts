@@ -2,17 +2,11 @@
 import { hasNode, installOnce } from "./node_program.ts";
 import { canBeOffline, runOffline } from "./offline.ts";
 
-/**
- * Install scripts are skipped, but `isolated-vm` is compiled because Directus cannot start without it. The
- * flags give the paths of Node's headers and libraries, which are in nonstandard locations if Node was built
- * with a shared libuv.
- */
+/** Directus pins an `isolated-vm` that does not support Node.js 26. The override has prebuilt binaries. */
 const INSTALL = `
   npm init -y
-  npm install --silent --no-audit --no-fund --legacy-peer-deps --ignore-scripts directus@12.4.0
-  export npm_config_nodedir="$(node -p 'path.dirname(path.dirname(process.execPath))')"
-  export CXXFLAGS="-I$npm_config_nodedir/include -g0" LDFLAGS="-L$npm_config_nodedir/lib"
-  npm explore isolated-vm -- npm run rebuild`;
+  npm pkg set overrides.isolated-vm=7.0.3
+  npm install --silent --no-audit --no-fund --legacy-peer-deps --ignore-scripts directus@12.4.0`;
 
 Deno.test({
   name: "Directus",

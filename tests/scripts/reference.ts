@@ -97,6 +97,7 @@ export class Reference implements Disposable {
 
   #dropsParent(sql: string): boolean {
     return /^DROP TABLE p;?$/.test(sql) && this.#values("PRAGMA foreign_keys")[0] === "1" &&
+      this.#values("SELECT 1 FROM sqlite_schema WHERE name = 'p'").length > 0 &&
       this.#values("SELECT 1 FROM c WHERE v IS NOT NULL").length > 0;
   }
 

@@ -28,7 +28,7 @@ Deno.test("the server decodes every parameter type that the client sends", async
     }];
     await client.database("main").execute("INSERT", values, { idempotencyKey: "key one" });
     await client.database("main").batch([
-      { sql: "A", params: { ":a": -0, "__proto__x": -(2n ** 63n) } },
+      { sql: "A", params: { ":a": { real: -0 }, "__proto__x": -(2n ** 63n) } },
       "B",
     ]);
     const [execute, batch] = node.writes;

@@ -74,7 +74,7 @@ Deno.test("bigints, blobs, infinities and strings containing NUL round-trip", as
     return queryResponse({ columns: params.map((_, i) => `c${i}`), types: [], rows: [params] });
   };
   await withNode(echo, async (_node, client) => {
-    const values = [2n ** 62n, -(2n ** 63n), new Uint8Array([0, 255]), -Infinity, "a\0b", null, 1.5, -0];
+    const values = [2n ** 62n, -(2n ** 63n), new Uint8Array([0, 255]), -Infinity, "a\0b", null, 1.5];
     const { rows } = await client.database("main").query("SELECT …", values, { rows: "arrays" });
     assert.deepStrictEqual(rows, [values]);
   });

@@ -31,7 +31,7 @@ for (const origin of ["contract_1.txt", "everything.ts"]) {
       changed: true,
       applied: 2,
       contract: 1,
-      ...(origin.endsWith(".ts") && { library: 5 }),
+      ...(origin.endsWith(".ts") && { library: 6 }),
       procedures: ["write", "refused", "remember", "cleanup", "count"],
       reads: ["count"],
       migrations: 2,

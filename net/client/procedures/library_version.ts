@@ -3,4 +3,4 @@
  * library code, increase this number by one. `walraft modules` then recommends redeploying older modules.
  * Nodes store the version but do not act on it. A module with no recorded version counts as version 1.
  */
-export const LIBRARY_VERSION = 5;
+export const LIBRARY_VERSION = 6;

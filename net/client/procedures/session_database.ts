@@ -72,9 +72,10 @@ function toParameter(value: SqlParameter, place: number | string): unknown {
     return pack(value);
   }
   if (value instanceof Float32Array) return pack(vectorBytes(value));
-  if (typeof value === "number" && !Number.isNaN(value)) return pack(value);
+  // Adding 0 turns -0 into the integer 0.
+  if (typeof value === "number" && !Number.isNaN(value)) return pack(value + 0);
   const { real } = Object(value) as { real?: unknown };
-  if (typeof real === "number") return { real: String(real) };
+  if (typeof real === "number") return { real: Object.is(real, -0) ? "-0.0" : String(real) };
   const advice =
     "null, a number, bigint, string, boolean, Uint8Array or Float32Array; convert a Date with toISOString()";
   throw new TypeError(`Cannot bind value ${place}, ${String(value)}: SQLite accepts ${advice}`);

@@ -14,11 +14,11 @@ import { isWalraftError } from "../walraft_error.ts";
 const overTheWire = (value: SqlParameter): SqlValue =>
   decodeValue(JSON.parse(JSON.stringify(encodeParameter(value, "params[0]"))));
 
-Deno.test("encodeParameter() and decodeValue() round-trip every value through JSON", async () => {
+Deno.test("encodeParameter() and decodeValue() round-trip every value but -0 through JSON", async () => {
   const value = fc.oneof(
     fc.constant(null),
     fc.string({ unit: "binary" }),
-    fc.double({ noNaN: true }),
+    fc.double({ noNaN: true }).filter((number) => !Object.is(number, -0)),
     fc.integer(),
     fc.uint8Array({ maxLength: 100 }),
   );
@@ -40,7 +40,7 @@ Deno.test("encodeParameter() writes the documented forms", () => {
     [1e300, { real: 1e300 }],
     [2 ** 53, { real: 9_007_199_254_740_992 }],
     [{ real: 3 }, { real: 3 }],
-    [-0, { real: "-0.0" }],
+    [{ real: -0 }, { real: "-0.0" }],
     [Infinity, { real: "Infinity" }],
     [-Infinity, { real: "-Infinity" }],
     [true, true],

@@ -75,6 +75,7 @@ test("results and errors equal those of HTTP", async () => {
     null,
     true,
     -0,
+    { real: -0 },
     1.5,
     1e21,
     { real: 3 },

@@ -2,6 +2,7 @@
 import { doesNotMatch, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { existsSync, statSync } from "node:fs";
+import { open, readFile } from "node:fs/promises";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { rotating } from "../support/rotation.ts";
 import { APSW_PYTHON, ApswConnection } from "./apsw.ts";
@@ -244,6 +245,22 @@ const CASES: Record<string, (pair: Pair) => Promise<void>> = {
       await rejects(reader.run(query), /I\/O error|lock/);
       await standby.logged(new RegExp(`Cannot read ${name} on the standby: the owner replaced it`));
     }));
+  },
+
+  async "a connection reads a replacement after another program has read the former file"(
+    { owner, standby, create },
+  ) {
+    const [writer, , path] = await create("reopened.db", MODES.delete);
+    await writer[Symbol.asyncDispose]();
+    await using reader = new ShellConnection(path);
+    strictEqual(await reader.run(MOVES), "0");
+    await using former = await open(path);
+    await sqlite(`${owner.directory}/next.db`, `${CREATE}; ${transfer(1)}`);
+    await script(owner.directory, "mv next.db reopened.db");
+    await settle(owner, standby);
+    // A program also opens the former file if the replacement arrives just after the lookup of its name.
+    await readFile(`/proc/self/fd/${former.fd}`);
+    strictEqual(await reader.run(MOVES), "1");
   },
 
   async "a connection keeps reading a deleted database that needs no side file"({ owner, standby, create }) {

@@ -87,10 +87,11 @@ export class StandbyContent {
   async prepare(): Promise<void> {
     const { path } = this.view!;
     // If the owner has replaced the database, a connection must not read the old file with the new one's journal.
-    await this.#enqueue(() => {
+    await this.#enqueue(async () => {
       using current = openBelow(this.#deps.root, path, Open.RDONLY);
       this.#isRemoved = current === undefined;
-      if (current !== undefined) this.#inode.follow(current);
+      // The view may be current already, while the kernel has cached pages of the former file since.
+      if (current !== undefined && this.#inode.follow(current)) await this.dropCache();
     });
     await this.#refresh();
     if (this.view!.unreadable !== "wal") return;

@@ -37,10 +37,11 @@ export class CommittedView {
   readonly #turns: Turns;
   readonly #wal: WalPages;
   #content: Content = { stamps: "", mayUseWal: true };
-  /** The stored change counter. A connection keeps its cached pages unless the one that it reads has changed. */
-  #counter: number | undefined;
-  /** An owner with exclusive locking commits without changing the counter, so this is added to it. */
+  /** The highest stored change counter so far. A connection keeps its cached pages if it reads the same one again. */
+  #highestCounter = -1;
+  /** Added to a counter that has not risen, as after a commit with exclusive locking, or after a replacement. */
   #counterOffset = 0;
+  #lastCounterOffset = 0;
 
   constructor(readonly path: Path, copy: WorkingCopy, turns: Turns) {
     this.#copy = copy;
@@ -105,9 +106,10 @@ export class CommittedView {
       emptyWal: walPageSize === undefined ? undefined : { pageSize: walPageSize, salt },
       mayUseWal: walPageSize !== undefined || isEncrypted,
     };
-    const hasSameCounter = changeCounterOf(header) === this.#counter && !this.mayUseWal;
-    this.#counterOffset = hasSameCounter ? this.#counterOffset + COUNTER_STEP : 0;
-    this.#counter = changeCounterOf(header);
+    const counter = changeCounterOf(header);
+    if (counter > this.#highestCounter || this.mayUseWal) this.#counterOffset = 0;
+    else this.#alterCounter();
+    this.#highestCounter = Math.max(this.#highestCounter, counter);
     return true;
   }
 
@@ -131,8 +133,13 @@ export class CommittedView {
   #noteRemoval(stamps: string): true {
     const { emptyWal, mayUseWal } = this.#content;
     this.#content = { stamps, mayUseWal, emptyWal: emptyWal && { ...emptyWal, salt: saltOf(stamps) } };
-    if (!mayUseWal) this.#counterOffset += COUNTER_STEP;
+    if (!mayUseWal) this.#alterCounter();
     return true;
+  }
+
+  #alterCounter(): void {
+    this.#lastCounterOffset += COUNTER_STEP;
+    this.#counterOffset = this.#lastCounterOffset;
   }
 
   get #isCurrent(): boolean {

@@ -7,6 +7,7 @@ import {
   TABLE,
   UNFINISHED,
 } from "../../../../tests/support/sqlite_snapshots.ts";
+import { changeCounterOf } from "../../../pages/database_header.ts";
 import type { CommittedView } from "./committed_view.ts";
 
 const WAL = "PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0;";
@@ -126,5 +127,19 @@ Deno.test("a side file is unreadable if a VFS has changed pages that matter", ()
     for (const [at, [snapshot, expected]] of cases.entries()) {
       await show(snapshot);
       strictEqual(view.unreadable, expected, `Case ${at}`);
+    }
+  }));
+
+Deno.test("a view never repeats a change counter, even if a replacement arrives in parts", () =>
+  withView(async (show, view) => {
+    const [first, second] = snapshotsAfter([TABLE, "UPDATE t SET n = 0"]);
+    const empty = { "app.db": new Uint8Array(0) };
+    const shown = new Set<number>();
+    for (const [at, snapshot] of [first!, empty, first!, second!, first!, second!].entries()) {
+      const bytes = await show(snapshot);
+      if (snapshot === empty) continue;
+      view.amendCounter(0, bytes);
+      ok(!shown.has(changeCounterOf(bytes)), `Step ${at}`);
+      shown.add(changeCounterOf(bytes));
     }
   }));

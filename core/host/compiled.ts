@@ -4,6 +4,7 @@
  */
 import { basename } from "node:path";
 import { SYSTEM_PERMISSIONS } from "./system_permissions.ts";
+import { createTempDirectory } from "./temp_directory.ts";
 
 export const IS_COMPILED: boolean = Deno.build.standalone;
 
@@ -30,7 +31,7 @@ let copies: string | undefined;
 export function onDisk(path: string): string {
   if (!IS_COMPILED) return path;
   if (copies === undefined) {
-    const directory = copies = Deno.realPathSync(Deno.makeTempDirSync({ prefix: "walraft-files-" }));
+    const directory = copies = createTempDirectory("walraft-files-");
     addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
   }
   const copy = `${copies}/${basename(path)}`;

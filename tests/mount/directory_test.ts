@@ -86,6 +86,12 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
       match(mount.log, /app.db.before-walraft.*Delete it/);
     }
   },
+  async "--import accepts a symbolic link to the directory"(cluster) {
+    await sqlite(localFile(cluster, "target"), "CREATE TABLE t AS SELECT 7 AS x");
+    Deno.symlinkSync("target", `${cluster.directory}/linked`);
+    await using mount = await MountProcess.start(cluster, "linked", IMPORT);
+    strictEqual(await mount.stored("SELECT x FROM t"), "7");
+  },
   async "a local database is never hidden, and never replaces or marks the cluster's"(cluster) {
     const file = localFile(cluster, "main");
     await sqlite(file, "CREATE TABLE t (x)");

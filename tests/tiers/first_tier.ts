@@ -1,5 +1,6 @@
 /** `deno test -A` without a path loads this module, and so runs the first tier in one process. */
 import { repositoryFiles } from "../tidy/repository_files.ts";
+import { resolveTmpdir } from "./real_tmpdir.ts";
 import { OTHER_TIERS } from "./tiers.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -7,6 +8,7 @@ const ROOT = new URL("../../", import.meta.url);
 if (Deno.permissions.querySync({ name: "run" }).state !== "granted") {
   throw new Error("The tests need permissions; run deno task test, or deno test -A");
 }
+resolveTmpdir();
 // This module reads the environment, so it cannot be loaded before the check.
 const { selectFiles } = await import("./jobs.ts");
 console.log(`Running the first tier on one core; deno task test uses all cores.\n${OTHER_TIERS}`);

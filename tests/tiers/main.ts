@@ -6,6 +6,7 @@ import { repositoryFiles } from "../tidy/repository_files.ts";
 import { type Job, scheduled, secondsOf, SelectionError } from "./jobs.ts";
 import { type Plan, planOf, ROOT, type Selection } from "./plan.ts";
 import { Progress } from "./progress.ts";
+import { resolveTmpdir } from "./real_tmpdir.ts";
 import { recordCpuTimes, recordJobTimes } from "./recorded_times.ts";
 import { type JobResult, runJob, type RunOptions, stopJobs, takeChildSeconds } from "./run_job.ts";
 import { printCosts, printJob, printOmitted, printSummary } from "./summary.ts";
@@ -143,6 +144,7 @@ if (isDefault && !flags.record) {
   console.log(`Running ${jobs.length} jobs, which should take about ${Math.ceil(minutes)} minutes`);
 }
 
+resolveTmpdir();
 const scratch = await Deno.makeTempDir({ prefix: "walraft-tests-" });
 addEventListener("unload", () => {
   stopJobs();

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { dirname, resolve } from "node:path";
 import { messageOf } from "../../../core/base/thrown.ts";
+import { createTempDirectory } from "../../../core/host/temp_directory.ts";
 import { denoImports, joinWithDeno, needsDeno } from "./deno_project.ts";
 import { findEsbuild } from "./esbuild.ts";
 import { libraryFiles } from "./library_files.ts";
@@ -53,7 +54,7 @@ export async function buildModule(
   if ((await Deno.stat(file)).isDirectory) {
     throw new Error(`Cannot deploy ${path}: it is a directory; specify the file that exports the procedures`);
   }
-  const directory = await Deno.realPath(await Deno.makeTempDir({ prefix: "walraft-deploy-" }));
+  const directory = createTempDirectory("walraft-deploy-");
   const joined = needsDeno(file) ? `${directory}/joined.js` : undefined;
   try {
     const esbuild = await findEsbuild(dirname(file));

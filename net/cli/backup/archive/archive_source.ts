@@ -14,6 +14,7 @@ import type { AsOf } from "../../../../core/service/sql.ts";
 import { DenoDisk } from "../../../../core/host/deno_disk.ts";
 import { SystemClock } from "../../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../../core/host/system_random.ts";
+import { createTempDirectory } from "../../../../core/host/temp_directory.ts";
 import type { ArchiveEncryption } from "../../../common/object_stores/archive_encryption.ts";
 import { openStore } from "../../../common/object_stores/open_store.ts";
 import type { CommandContext } from "../../command.ts";
@@ -50,7 +51,7 @@ export class ArchiveSource implements Disposable {
   /** Whether the URL names a single database. If so, `store` is the database's parent directory. */
   readonly isSingleDatabase: boolean;
   readonly #signal: AbortSignal;
-  readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-restore-" });
+  readonly #directory = createTempDirectory("walraft-restore-");
   readonly #disk = new DenoDisk(this.#directory);
   #fileCount = 0;
 

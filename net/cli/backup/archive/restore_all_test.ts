@@ -1,5 +1,6 @@
 /** Restores an in-memory archive into another cluster. */
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { tmpdir } from "node:os";
 import { readOwner } from "../../../../core/archive/owners.ts";
 import { NodeError } from "../../../../core/base/errors.ts";
 import { ArchivingCluster } from "../../../../tests/support/archiving_cluster.ts";
@@ -247,4 +248,15 @@ scene("reports directories that it cannot restore, and stops after 20 failures i
   for (const reason of [/Litestream 0.3/, /in subdirectories/, /not a valid database name/]) {
     match(scene.context.output.err, reason);
   }
+});
+
+scene("works if TMPDIR is a symbolic link", async (scene) => {
+  const [original, directory] = [tmpdir(), Deno.makeTempDirSync()];
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => Deno.removeSync(directory, { recursive: true }));
+  cleanup.defer(() => Deno.env.set("TMPDIR", original));
+  Deno.symlinkSync(directory, `${directory}/link`);
+  Deno.env.set("TMPDIR", `${directory}/link`);
+  strictEqual(await scene.restoreAll(), 0);
+  strictEqual(await scene.valueIn("shop"), "second");
 });

@@ -55,7 +55,7 @@ jobs:
         with:
           node-version: 26
       - name: Run the first tier
-        run: npx -y deno@2.9.6 task test
+        run: npx -y deno@2.9.11 task test
 
   build:
     runs-on: ubuntu-24.04
@@ -78,10 +78,10 @@ jobs:
       - name: Build the executables and the npm package
         run: |
           for target in linux-x64 linux-arm64 macos-x64 macos-arm64; do
-            npx -y deno@2.9.6 task build --target "$target"
-            npx -y deno@2.9.6 task compile --target "$target"
+            npx -y deno@2.9.11 task build --target "$target"
+            npx -y deno@2.9.11 task compile --target "$target"
           done
-          npx -y deno@2.9.6 task pack
+          npx -y deno@2.9.11 task pack
           cd dist
           sha256sum walraft-* > SHA256SUMS
       - uses: actions/upload-artifact@v6

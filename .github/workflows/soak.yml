@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - run: .ci/install /opt/tools --only "fusermount3 python3 sqlite3 strace"
       - run: >-
-          npx -y deno@2.9.6 task test --bundle tests/mount/sqlite_versions_test.ts tests/mount/attached_test.ts
+          npx -y deno@2.9.11 task test --bundle tests/mount/sqlite_versions_test.ts tests/mount/attached_test.ts
           tests/mount/modes_test.ts tests/mount/system_calls_test.ts
 
   soak:

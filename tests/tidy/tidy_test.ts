@@ -16,7 +16,7 @@ import { repositoryFiles } from "./repository_files.ts";
 import pure from "./pure.json" with { type: "json" };
 import { shippedPermissions } from "./shipped_permissions.ts";
 
-const NPX_DENO = "npx -y deno@2.9.6";
+const NPX_DENO = "npx -y deno@2.9.11";
 
 interface TidyRule {
   readonly name: string;
@@ -145,8 +145,8 @@ const RULES: readonly TidyRule[] = [
   {
     name: "tasks named in pages exist",
     check: checks.tasksExist(Object.keys(project.tasks)),
-    broken: { "README.md": "`deno task test`, `npx -y deno@2.9.6 task gone`" },
-    complaint: /^README\.md: "deno@2\.9\.6 task gone" is not a task/,
+    broken: { "README.md": "`deno task test`, `npx -y deno@2.9.11 task gone`" },
+    complaint: /^README\.md: "deno@2\.9\.11 task gone" is not a task/,
   },
   {
     name: "README.md gives the commands for a machine with Node only",

@@ -166,7 +166,7 @@ class Demo {
   #programName(): string {
     const { environment, selfCommand: [file = "", ...others] } = this.#context;
     if (environment.WALRAFT_INSTALLED_COMMAND !== undefined) return "walraft";
-    return others.length === 0 ? file : "npx -y deno@2.9.6 task walraft";
+    return others.length === 0 ? file : "npx -y deno@2.9.11 task walraft";
   }
 
   #print(text: string): void {

@@ -200,13 +200,16 @@ async function measure(
   );
   await Promise.all(clients);
   const after = cpuMs(servers.processIds);
-  return toBenchLine({
-    head: { system: system.name, workload: workload.id, title: workload.title, connections },
-    latency: run.latency.summary(),
-    seconds: (performance.now() - startMs) / 1_000,
-    errors: run.rejections,
-    firstFailure: run.rejections === 0 ? null : "database is locked",
-  }, { ...NO_COSTS, serverCpuMs: before === null || after === null ? null : (after - before) / run.inAll });
+  return toBenchLine(
+    {
+      head: { system: system.name, workload: workload.id, title: workload.title, connections },
+      latency: run.latency.summary(),
+      seconds: (performance.now() - startMs) / 1_000,
+      errors: run.rejections,
+      firstFailure: run.rejections === 0 ? null : "database is locked",
+    },
+    { ...NO_COSTS, serverCpuMs: before === null || after === null ? null : (after - before) / run.inAll },
+  );
 }
 
 interface Run {

@@ -116,13 +116,16 @@ function run(job: Job, seconds: number, system: string): BenchLine {
   }
   const cpuAfter = cpuMs([Deno.pid]);
   const serverCpuMs = cpuBefore === null || cpuAfter === null ? null : (cpuAfter - cpuBefore) / latency.count;
-  return toBenchLine({
-    head: { system, workload: job.workload, title: job.title, connections: 1 },
-    latency: latency.summary(),
-    seconds: (nowMs - startMs) / 1_000,
-    errors: 0,
-    rowsPerRequest: job.rowsPerRequest,
-  }, { ...NO_COSTS, serverCpuMs });
+  return toBenchLine(
+    {
+      head: { system, workload: job.workload, title: job.title, connections: 1 },
+      latency: latency.summary(),
+      seconds: (nowMs - startMs) / 1_000,
+      errors: 0,
+      rowsPerRequest: job.rowsPerRequest,
+    },
+    { ...NO_COSTS, serverCpuMs },
+  );
 }
 
 /** Returns the median time to append 4 KiB and sync it, on the file system that holds the nodes' data. */

@@ -34,8 +34,9 @@ const LIST =
   where "posts"."author_id" = ? order by "posts"."created_at" desc limit ?`;
 
 /** Kysely's `jsonArrayFrom`. */
-const nested = (aggregate) =>
-  `select "id", "title", (select coalesce(${aggregate}, '[]') from (select "comments"."id", "comments"."body"
+const nested = (
+  aggregate,
+) => `select "id", "title", (select coalesce(${aggregate}, '[]') from (select "comments"."id", "comments"."body"
     from "comments" where "comments"."post_id" = "posts"."id" limit ?) as "agg") as "comments"
   from "posts" where "author_id" = ? order by "created_at" desc limit ?`;
 const NESTED = {

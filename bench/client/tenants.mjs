@@ -9,8 +9,10 @@ const TABLES =
   `user team project issue comment label milestone attachment customer order item invoice payment product
   price contact campaign email folder document revision share session device notification webhook delivery setting
   activity tag`.split(/\s+/);
-const tableOf = (name, i) =>
-  `CREATE TABLE "${name}" ("id" integer PRIMARY KEY AUTOINCREMENT NOT NULL, "public_id" text NOT NULL, "owner_id" integer,
+const tableOf = (
+  name,
+  i,
+) => `CREATE TABLE "${name}" ("id" integer PRIMARY KEY AUTOINCREMENT NOT NULL, "public_id" text NOT NULL, "owner_id" integer,
   "title" text NOT NULL, "state" text DEFAULT 'new' NOT NULL, "quantity" integer DEFAULT 0 NOT NULL, "notes" text,
   "created_at" integer DEFAULT (unixepoch()) NOT NULL, "updated_at" integer,
   FOREIGN KEY ("owner_id") REFERENCES "${

@@ -22,12 +22,10 @@ const PROFILE: CpuProfile = {
 };
 
 Deno.test("timeByStage: attributes each interval to the preceding sample, and Deno's time to its caller", () => {
-  deepStrictEqual([...timeByStage(PROFILE)], [
-    ["answer", 30],
-    ["Deno and system calls", 30],
-    ["Raft", 40],
-    ["idle", 50],
-  ]);
+  deepStrictEqual(
+    [...timeByStage(PROFILE)],
+    [["answer", 30], ["Deno and system calls", 30], ["Raft", 40], ["idle", 50]],
+  );
 });
 
 Deno.test("hottestFunctions: ranks by self time and excludes idle time", () => {

@@ -171,11 +171,10 @@ export async function run(options: ScenarioOptions, only = /./, sizes = [1, 1_00
     // An archive cannot be reused by another cluster.
     const bucket = store && { ...store, bucket: `${store.bucket}/${rows.length}` };
     const size = smoke ? 1 : 3;
-    await using fleet = await ProcessFleet.start({ a: size, b: size }, {
-      ...bucket,
-      archives: true,
-      extra: [STABLE_LEADER],
-    });
+    await using fleet = await ProcessFleet.start(
+      { a: size, b: size },
+      { ...bucket, archives: true, extra: [STABLE_LEADER] },
+    );
     rows.push(...await work(fleet));
   };
   for (const size of smoke ? [1] : sizes) {

@@ -29,10 +29,8 @@ export const SCHEMA: readonly string[] = [
     `CREATE INDEX ${table}_parent ON ${table} (parent_id)`,
     `CREATE INDEX ${table}_status ON ${table} (status, created_at)`,
   ]).slice(0, -1),
-  ...FILLED.map((table) =>
-    `${SERIES} INSERT INTO ${table} (id, parent_id, name, amount, body)
-      SELECT i, (i + 3) / 4, 'template', i, hex(zeroblob(20)) FROM n`
-  ),
+  ...FILLED.map((table) => `${SERIES} INSERT INTO ${table} (id, parent_id, name, amount, body)
+      SELECT i, (i + 3) / 4, 'template', i, hex(zeroblob(20)) FROM n`),
   "CREATE TRIGGER task_audit AFTER UPDATE OF status ON task BEGIN INSERT INTO audit (parent_id, name) VALUES (1, new.name); END",
   "CREATE TRIGGER line_total AFTER INSERT ON line BEGIN UPDATE invoice SET amount = amount + new.amount WHERE id = new.parent_id; END",
   "CREATE TRIGGER deal_touch AFTER UPDATE OF amount ON deal BEGIN UPDATE deal SET updated_at = unixepoch() WHERE id = new.id; END",

@@ -87,8 +87,8 @@ async function replicate(
   using database = new DatabaseSync(path);
   database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF;
     CREATE TABLE event AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${
-    Math.ceil(mebibytes * 2 ** 20 / ROW_BYTES)
-  })
+      Math.ceil(mebibytes * 2 ** 20 / ROW_BYTES)
+    })
       SELECT i AS id, hex(randomblob(16)) AS key, json_object('user', i % 5000, 'kind', 'page_view', 'path',
         '/shop/items/' || abs(random() % 100000), 'agent', 'Mozilla/5.0 (X11; Linux x86_64)') AS data FROM n;
     CREATE INDEX event_key ON event (key); PRAGMA wal_checkpoint(TRUNCATE)`);

@@ -339,11 +339,9 @@ if (import.meta.main) {
     throw new Error(`--rows must be a positive number, not "${values.rows}"`);
   }
   printScenario(
-    await run({ seconds, smoke: values.smoke }, {
-      ...values,
-      rows,
-      sqliteVec: values["sqlite-vec"],
-      nodeFlags,
-    }),
+    await run(
+      { seconds, smoke: values.smoke },
+      { ...values, rows, sqliteVec: values["sqlite-vec"], nodeFlags },
+    ),
   );
 }

@@ -44,10 +44,13 @@ const COLD_QUERIES = 300;
 const SAMPLE_MS = 1_000;
 const READY_MS_MAX = 3_600_000;
 const MIB = 1024 * 1024;
-const FILL = [{ sql: "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v TEXT)" }, {
-  sql: `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100)
+const FILL = [
+  { sql: "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v TEXT)" },
+  {
+    sql: `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100)
     INSERT OR IGNORE INTO t SELECT i, hex(randomblob(16)) FROM n`,
-}];
+  },
+];
 
 /**
  * Runs the steps in order.

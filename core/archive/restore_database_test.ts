@@ -36,11 +36,14 @@ class Bench {
   }
 
   restore(asOf?: AsOf): Promise<RestoredDatabase> {
-    return restoreDatabase({
-      store: this.store,
-      disk: this.disk,
-      unpack: ({ ltx, into }) => Promise.resolve(unpackFile(this.disk, ltx, into)),
-    }, { database: "shop", asOf, clusterHash: 7, into: INTO });
+    return restoreDatabase(
+      {
+        store: this.store,
+        disk: this.disk,
+        unpack: ({ ltx, into }) => Promise.resolve(unpackFile(this.disk, ltx, into)),
+      },
+      { database: "shop", asOf, clusterHash: 7, into: INTO },
+    );
   }
 
   get restored(): Uint8Array {
@@ -172,11 +175,14 @@ Deno.test("restoreDatabase() does not mistake another cluster's log indexes for 
   next.states.splice(0, 1, ...bench.shop.states);
   await next.change(bench.random, 4000, 12);
   const restore = (index: number) =>
-    restoreDatabase({
-      store: bench.store,
-      disk: bench.disk,
-      unpack: ({ ltx, into }) => Promise.resolve(unpackFile(bench.disk, ltx, into)),
-    }, { database: "shop", asOf: { index }, clusterHash: 8, into: INTO });
+    restoreDatabase(
+      {
+        store: bench.store,
+        disk: bench.disk,
+        unpack: ({ ltx, into }) => Promise.resolve(unpackFile(bench.disk, ltx, into)),
+      },
+      { database: "shop", asOf: { index }, clusterHash: 8, into: INTO },
+    );
   strictEqual((await restore(12)).last, 4);
   await rejects(restore(11), { code: "view_expired", message: /as of index 11: .* specify a time instead$/ });
 });

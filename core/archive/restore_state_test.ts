@@ -78,10 +78,10 @@ Deno.test("StateSearch rejects a point at or after a drop, until the name's next
     strictEqual(await find(store, asOf), dropped);
   }
   store.set(droppedName("shop", 2), {}, 2_400);
-  deepStrictEqual([await find(store, { wallMs: 2_399 }), await find(store, { wallMs: 2_400 })], [
-    "1 2",
-    dropped,
-  ]);
+  deepStrictEqual(
+    [await find(store, { wallMs: 2_399 }), await find(store, { wallMs: 2_400 })],
+    ["1 2", dropped],
+  );
   store.set(nameOf("3"));
   strictEqual(await find(store), "database_not_found lost");
   store.setHeaders("3");
@@ -102,11 +102,10 @@ Deno.test("StateSearch skips the files and drop notes of another history", async
   strictEqual(await find(store), "1 2");
   store.setHeaders("9:1-5", { stamp: { ...STAMP, owner: 2 } });
   store.setHeaders("6 7 8", { stamp: { ...FOREIGN, owner: 3 } });
-  deepStrictEqual([await find(store), await find(store, { index: 5 }), await find(store, { index: 4 })], [
-    "5",
-    "5",
-    "1 2",
-  ]);
+  deepStrictEqual(
+    [await find(store), await find(store, { index: 5 }), await find(store, { index: 4 })],
+    ["5", "5", "1 2"],
+  );
   store.objects.clear();
   store.setHeaders("9:1-1", { stamp: FOREIGN });
   strictEqual(await find(store), "database_not_found never");
@@ -133,10 +132,10 @@ Deno.test("StateSearch compares a log index only with this cluster's files", asy
   const store = new ArchiveObjects();
   store.setHeaders("9:1-1 2", { clusterHash: 5, index: 99 });
   store.setHeaders("3");
-  deepStrictEqual([await find(store, { index: 3 }), await find(store, { index: 2 })], [
-    "1 2 3",
-    "view_expired lost",
-  ]);
+  deepStrictEqual(
+    [await find(store, { index: 3 }), await find(store, { index: 2 })],
+    ["1 2 3", "view_expired lost"],
+  );
   strictEqual(await find(store, { wallMs: 2_000 }), "1 2");
 });
 

@@ -71,13 +71,10 @@ Deno.test("MemoryKeeper lends garbage a third of the statement's share, for a se
     strictEqual(keeper.trim(nowMs, () => held.live = 0), false);
     return held.garbage;
   };
-  deepStrictEqual([left(0, 11), left(200, 40), left(400, 41), left(1_390, 11), left(1_400, 11)], [
-    0,
-    40,
-    0,
-    11,
-    0,
-  ]);
+  deepStrictEqual(
+    [left(0, 11), left(200, 40), left(400, 41), left(1_390, 11), left(1_400, 11)],
+    [0, 40, 0, 11, 0],
+  );
   // A statement takes its share back.
   left(1_500, 40);
   for (const [statementBytes, garbage] of [[60, 40], [61, 0]] as const) {

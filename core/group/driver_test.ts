@@ -214,10 +214,10 @@ Deno.test("Driver shares one sync among entries of the same turn, and the next a
     await turn();
   }
   await bench.syncAll();
-  deepStrictEqual([bench.store.list().map(({ name }) => name).join(""), bench.log.syncCount - synced], [
-    "abcde",
-    2,
-  ]);
+  deepStrictEqual(
+    [bench.store.list().map(({ name }) => name).join(""), bench.log.syncCount - synced],
+    ["abcde", 2],
+  );
 });
 
 Deno.test("Driver treats a failed sync as fatal and sends nothing afterward (promise 1)", async () => {
@@ -264,11 +264,10 @@ Deno.test("Driver sends nothing while the disk is full and appends the stalled e
   bench.reserve.tick();
   bench.driver.tick();
   await bench.syncAll();
-  deepStrictEqual([bench.sentKinds(), bench.log.syncedIndex, bench.driver.rejectsWrites], [
-    ["append_reply"],
-    1,
-    false,
-  ]);
+  deepStrictEqual(
+    [bench.sentKinds(), bench.log.syncedIndex, bench.driver.rejectsWrites],
+    [["append_reply"], 1, false],
+  );
 });
 
 Deno.test("Driver reports roles and commits in order when a listener re-enters it from onPublished", async () => {

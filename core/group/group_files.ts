@@ -90,13 +90,10 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
   await settleFileNames(disk, store);
   const mayHavePromised = await noteLeases(disk, leaseMs > 0);
   const lease = { ms: leaseMs, mayHavePromised, nowMs: () => options.clock.nowMs() };
-  const raft = new Raft({ ...raftOptions(options), lease }, {
-    hardState: hardState.value,
-    log,
-    membership,
-    commitIndex,
-    random: () => options.random.next(),
-  });
+  const raft = new Raft(
+    { ...raftOptions(options), lease },
+    { hardState: hardState.value, log, membership, commitIndex, random: () => options.random.next() },
+  );
   return { raft, log, hardState, store, changed };
 }
 

@@ -8,9 +8,10 @@ function fixture(beforeWrite: () => Promise<void>) {
     return Math.min(bytes.length, 5_000);
   };
   const write = (bytes: Uint8Array) => beforeWrite().then(() => writeSync(bytes));
-  const queue: LogQueue = new LogQueue({ write, writeSync }, {
-    event: (_, { count }) => queue.add(`${count}`),
-  });
+  const queue: LogQueue = new LogQueue(
+    { write, writeSync },
+    { event: (_, { count }) => queue.add(`${count}`) },
+  );
   return { queue, lines: () => written.join("").split("\n").slice(0, -1) };
 }
 

@@ -42,10 +42,15 @@ Deno.test("a record header has the documented layout, and invalid values fail de
   deepStrictEqual([bytes, readRecord(bytes)], [checked(RECORD_HEX), RECORD]);
   strictEqual(typeof readRecord(checked(RECORD_HEX, 8, "00000004")), "object");
   for (
-    const [offset, value] of [[0, "00"], [8, "01000004"], [16, "0000000000"], [24, "00"], [39, "01"], [
-      47,
-      "01",
-    ], [52, "18"]] as const
+    const [offset, value] of [
+      [0, "00"],
+      [8, "01000004"],
+      [16, "0000000000"],
+      [24, "00"],
+      [39, "01"],
+      [47, "01"],
+      [52, "18"],
+    ] as const
   ) {
     strictEqual(typeof readRecord(checked(RECORD_HEX, offset, value)), "string", `${offset}`);
   }
@@ -94,10 +99,10 @@ Deno.test("the hard state has the documented layout, and a newer version is not 
     const checksum = new Uint32Array([crc32(body, crc32(hex(head)))]);
     return new Uint8Array([...hex(head), ...new Uint8Array(checksum.buffer), ...body]);
   };
-  deepStrictEqual([encodeState(state), decodeState(file("77527374 0100 0000", "ff"))], [
-    file("77527374 0100 0000"),
-    state,
-  ]);
+  deepStrictEqual(
+    [encodeState(state), decodeState(file("77527374 0100 0000", "ff"))],
+    [file("77527374 0100 0000"), state],
+  );
   throws(() => decodeState(file("77527374 0200 0000")), UnknownFormatError);
   throws(() => decodeState(file("00527374 0100 0000")), { name: "DamageError" });
 });

@@ -84,10 +84,13 @@ Deno.test("Log deletes superseded files only once their replacement is durable",
   const { version } = log.segments();
   disk.failAt("write 3", FULL);
   throws(() => replaceFrom(3), FULL);
-  deepStrictEqual([log.lastIndex(), log.syncedIndex, events], [2, 2, [["log_truncated", {
-    from: 3,
-    lastIndex: 5,
-  }]]]);
+  deepStrictEqual(
+    [log.lastIndex(), log.syncedIndex, events],
+    [2, 2, [["log_truncated", {
+      from: 3,
+      lastIndex: 5,
+    }]]],
+  );
   deepStrictEqual([await sync(), disk.openCount], ["create 3, write 3, remove 3, sync raft/log", 0]);
   const { endPosition } = log;
   replaceFrom(3);
@@ -230,11 +233,10 @@ Deno.test("Log.noteEnd() makes the last entry's corruption detectable, once it i
   strictEqual(await noteEnd(), "");
   await sync();
   disk.failAt("sync 1", FULL);
-  deepStrictEqual([await noteEnd(), await noteEnd(), await noteEnd()], [
-    "write 1, sync 1",
-    "write 1, sync 1",
-    "",
-  ]);
+  deepStrictEqual(
+    [await noteEnd(), await noteEnd(), await noteEnd()],
+    ["write 1, sync 1", "write 1, sync 1", ""],
+  );
   append(3);
   await sync();
   disk.failAt("write 3", FULL);
@@ -256,12 +258,10 @@ Deno.test("Log.restart() and a truncation of everything start a log that superse
     else log.restart(base);
     const { list } = log.segments();
     const { beginsLog, syncedIndex } = decodeSegmentHeader(disk.contentOf(list[0]!.path)) as SegmentHeader;
-    deepStrictEqual([list.length, beginsLog, syncedIndex, log.syncedIndex], [
-      1,
-      true,
-      base?.index ?? 0,
-      base?.index ?? 0,
-    ]);
+    deepStrictEqual(
+      [list.length, beginsLog, syncedIndex, log.syncedIndex],
+      [1, true, base?.index ?? 0, base?.index ?? 0],
+    );
     ok((await sync()).endsWith("sync raft/log, remove 1, remove 3, remove 5"));
     if (base === undefined) continue;
     const entries = entriesAfter(2, base, 3);
@@ -287,11 +287,10 @@ Deno.test("Log.scrub() rereads durable entries, and Log.repair() accepts only th
   await rejects(log.repair(entriesAfter(1, ENTRIES[1], 2)[0]!), { code: "data_damaged" });
   disk.take();
   await log.repair(original);
-  deepStrictEqual([disk.take(), scrubs()[1], headerOf(3).syncedIndex], [
-    "write 3, sync 3",
-    [4, undefined],
-    2,
-  ]);
+  deepStrictEqual(
+    [disk.take(), scrubs()[1], headerOf(3).syncedIndex],
+    ["write 3, sync 3", [4, undefined], 2],
+  );
 });
 
 Deno.test("Log.entries() rejects an intact record of another entry, and reports a read error (promise 6)", async () => {

@@ -137,19 +137,20 @@ Deno.test("Log.open() counts an index in a .db file as synced, unless the snapsh
 
 Deno.test("recovery needs no entry that the snapshot covers", async () => {
   const disk = diskWith([0, {}, record(1), badBody(2), record(3, 2)]);
-  deepStrictEqual([await classify(disk, { base: baseAt(1) }), await classify(disk, { base: baseAt(2) })], [
-    "corrupt 2-2",
-    "torn 1-1",
-  ]);
+  deepStrictEqual(
+    [await classify(disk, { base: baseAt(1) }), await classify(disk, { base: baseAt(2) })],
+    ["corrupt 2-2", "torn 1-1"],
+  );
 });
 
 Deno.test("recovery treats a read error as corruption, even above the synced index (promise 6)", async () => {
   const [first, second] = entriesAfter(2, LOG_BEGIN, 1, 4_032);
   for (
-    const [offset, outcome] of [[0, /^corrupt 1-1/], [4_096, /^corrupt 1-1/], [
-      8_192,
-      /^corrupt 2-2$/,
-    ]] as const
+    const [offset, outcome] of [
+      [0, /^corrupt 1-1/],
+      [4_096, /^corrupt 1-1/],
+      [8_192, /^corrupt 2-2$/],
+    ] as const
   ) {
     const disk = diskWith([0, {}, record(first!), record(second!)]);
     disk.failReads(segmentPath(1, 0), offset, offset + 1);
@@ -157,11 +158,10 @@ Deno.test("recovery treats a read error as corruption, even above the synced ind
   }
   const [aligned] = entriesAfter(1, LOG_BEGIN, 1, 3_968);
   for (
-    const [segment, offset, outcome] of [[[0, {}, record(aligned!), filled(0)], 4_096, "corrupt 2-2"], [
-      [0, {}],
-      0,
-      "corrupt 1-1",
-    ]] as const
+    const [segment, offset, outcome] of [
+      [[0, {}, record(aligned!), filled(0)], 4_096, "corrupt 2-2"],
+      [[0, {}], 0, "corrupt 1-1"],
+    ] as const
   ) {
     const disk = diskWith(segment);
     disk.failReads(segmentPath(1, 0), offset, offset + 1);
@@ -227,17 +227,15 @@ Deno.test("recoverLog() separates the durable entries from the tail, and the liv
       onEntry: ({ index }) => seen.push(index),
     });
     const { table, tail, report, segments, dead, endPosition, notedIndex } = recovered;
-    deepStrictEqual([seen, table.lastIndex, notedIndex, tail.base, tail.lastIndex], [
-      indexes,
-      3,
-      3,
-      baseAt(3),
-      4,
-    ]);
+    deepStrictEqual(
+      [seen, table.lastIndex, notedIndex, tail.base, tail.lastIndex],
+      [indexes, 3, 3, baseAt(3), 4],
+    );
     deepStrictEqual([report.commitIndex, report.highestIndex, endPosition], [4, 6, 20_360]);
-    deepStrictEqual([segments.map(({ startPosition }) => startPosition), dead], [[0, 20_000], [
-      segmentPath(3, 10_000),
-    ]]);
+    deepStrictEqual(
+      [segments.map(({ startPosition }) => startPosition), dead],
+      [[0, 20_000], [segmentPath(3, 10_000)]],
+    );
     strictEqual(disk.take(), `sync 1, sync 3, sync 3, ${takesAll ? "" : "remove tail.tmp, "}sync raft/log`);
   }
   disk.putFile(segmentPath(5, 30_000), new Uint8Array(0));
@@ -254,13 +252,10 @@ Deno.test("recovery never truncates a record or a segment of a newer version", a
 });
 
 Deno.test("Log.open() copies an unsynced tail, and names the copy only when it is durable (promise 1)", async () => {
-  const disk = diskWith([0, {}, record(1)], [
-    1,
-    { syncedIndex: 1 },
-    record(2, 1, { commitIndex: 1 }),
-    record(3),
-    badBody(4),
-  ]);
+  const disk = diskWith(
+    [0, {}, record(1)],
+    [1, { syncedIndex: 1 }, record(2, 1, { commitIndex: 1 }), record(3), badBody(4)],
+  );
   const [seen, events]: unknown[][] = [[], []];
   const onEntry = ({ index }: Entry, position: number) => seen!.push([index, position]);
   const { log, restarted } = await open(disk, { onEntry, events: { event: (name) => events!.push(name) } });
@@ -270,11 +265,10 @@ Deno.test("Log.open() copies an unsynced tail, and names the copy only when it i
       "write tail.tmp, sync tail.tmp, rename 2, sync raft/log, remove 2",
   );
   deepStrictEqual([seen, events, restarted], [[[1, 128], [2, 10_408], [3, 10_480]], ["log_tail_cut"], false]);
-  deepStrictEqual([log.entries(1, 3, Infinity), log.syncedIndex, log.endPosition], [
-    ENTRIES.slice(0, 3),
-    3,
-    10_488,
-  ]);
+  deepStrictEqual(
+    [log.entries(1, 3, Infinity), log.syncedIndex, log.endPosition],
+    [ENTRIES.slice(0, 3), 3, 10_488],
+  );
   await log.close();
   strictEqual((await open(disk)).recovery.commitIndex, 1);
   strictEqual(disk.take(), "sync raft, sync ., sync 1, sync 2, sync raft/log");
@@ -295,17 +289,18 @@ Deno.test("Log.open() reports a disk that is too full for the tail, and loses no
 Deno.test("Log.open() restarts the log unless it has the snapshot's entry, and rejects a gap of one entry", async () => {
   const disk = () => diskWith([2, { beginsLog: true, syncedIndex: 2 }, record(3), note(3)]);
   for (
-    const [base, isRestarted] of [[baseAt(2), false], [baseAt(3), false], [{ ...baseAt(3), term: 2 }, true], [
-      { ...baseAt(3), hash: 2 },
-      true,
-    ]] as const
+    const [base, isRestarted] of [
+      [baseAt(2), false],
+      [baseAt(3), false],
+      [{ ...baseAt(3), term: 2 }, true],
+      [{ ...baseAt(3), hash: 2 }, true],
+    ] as const
   ) {
     const { log, restarted } = await open(disk(), { base });
-    deepStrictEqual([restarted, log.termAt(base.index), log.hashAt(base.index)], [
-      isRestarted,
-      base.term,
-      base.hash,
-    ]);
+    deepStrictEqual(
+      [restarted, log.termAt(base.index), log.hashAt(base.index)],
+      [isRestarted, base.term, base.hash],
+    );
   }
   await rejects(open(disk(), { base: baseAt(1) }), { message: /entry 2 in / });
 });
@@ -325,10 +320,10 @@ Deno.test("LogRepair proves a copy by its header, the next record, a note or the
     const disk = diskWith(...segments);
     const repair = new LogRepair(disk, { ...OPTIONS, publishedIndex: 2 });
     for (const copy of [null, other, { ...entry(2), index: 3 }, { ...entry(2), hash: 7 }]) {
-      deepStrictEqual([await repair.run(() => Promise.resolve(copy)), disk.take().includes("write")], [
-        false,
-        false,
-      ]);
+      deepStrictEqual(
+        [await repair.run(() => Promise.resolve(copy)), disk.take().includes("write")],
+        [false, false],
+      );
     }
     strictEqual(await repair.run((index) => Promise.resolve(entry(index))), true);
     deepStrictEqual([/^write (\d), sync \1, sync 1/.test(disk.take()), disk.openCount], [true, 0]);

@@ -207,10 +207,11 @@ Deno.test("recovery reports multiple corrupt ranges", async () => {
   const outcome = await reopen(disk);
   assert.equal(outcome.kind, "damaged");
   if (outcome.kind === "damaged") {
-    assert.deepEqual(outcome.damaged.map(({ fromIndex, toIndex }) => [fromIndex, toIndex]), [[2, 2], [3, 3], [
-      8,
-      8,
-    ]]);
+    assert.deepEqual(outcome.damaged.map(({ fromIndex, toIndex }) => [fromIndex, toIndex]), [
+      [2, 2],
+      [3, 3],
+      [8, 8],
+    ]);
   }
 });
 

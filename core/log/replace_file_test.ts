@@ -14,11 +14,10 @@ Deno.test("replaceFile() syncs the contents before the rename, and the directory
     const disk = new TracedDisk();
     disk.putFile(`${path}.tmp`, new Uint8Array(9));
     await replaceFile(disk, path, Uint8Array.of(1));
-    deepStrictEqual([disk.take(), readWholeFile(disk, path), disk.openCount], [
-      replacing(path, directory),
-      Uint8Array.of(1),
-      0,
-    ]);
+    deepStrictEqual(
+      [disk.take(), readWholeFile(disk, path), disk.openCount],
+      [replacing(path, directory), Uint8Array.of(1), 0],
+    );
   }
 });
 
@@ -55,17 +54,19 @@ Deno.test("HardStateFile reports a base only when it is durable, and closes afte
   const [first, second, closing] = [...bases.map((base) => file.saveBase(base)), file.close()].map(watch);
   for (let count = 0; count < 3; count++) {
     disk.completeSync();
-    deepStrictEqual([await second!(), await closing!(), file.base === bases[1]], [
-      "pending",
-      "pending",
-      false,
-    ]);
+    deepStrictEqual(
+      [await second!(), await closing!(), file.base === bases[1]],
+      ["pending", "pending", false],
+    );
   }
   disk.completeSync();
-  deepStrictEqual([await first!(), await closing!(), file.base, file.value], ["done", "done", bases[1], {
-    term: 2,
-    vote: 1,
-  }]);
+  deepStrictEqual(
+    [await first!(), await closing!(), file.base, file.value],
+    ["done", "done", bases[1], {
+      term: 2,
+      vote: 1,
+    }],
+  );
 });
 
 Deno.test("node.json keeps every field, and a file with any invalid field is corrupt", async () => {

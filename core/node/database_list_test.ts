@@ -11,9 +11,13 @@ Deno.test("the database list honors the requested range as databases are created
   const names = new Set<string>();
   const compare = async (): Promise<void> => {
     const all = [...names].sort().map((name) => ({ name }));
-    const ranges: NameRange[] = [{}, { limit: 2 }, { prefix: "b" }, { prefix: "b", after: "b" }, {
-      prefix: "x",
-    }];
+    const ranges: NameRange[] = [
+      {},
+      { limit: 2 },
+      { prefix: "b" },
+      { prefix: "b", after: "b" },
+      { prefix: "x" },
+    ];
     for (const after of ["a", "b-0", "b-1", "c"]) ranges.push({ after, limit: 2 }, { after, prefix: "b-" });
     for (const range of ranges) {
       for (const { node } of cluster.members) {

@@ -304,11 +304,10 @@ export class Past {
       const files = new StoredFiles(archive.store, database);
       const hidden = await hiddenStates(this.#deps, files, asOf.tokenCreatedMs);
       const isForeign = await this.#deps.duty.foreignFiles();
-      const restored = await restoreDatabase({ store: archive.store, disk, unpack }, {
-        ...options,
-        isForeign,
-        nowMs: this.#deps.clock.wallMs(),
-      }).catch(
+      const restored = await restoreDatabase(
+        { store: archive.store, disk, unpack },
+        { ...options, isForeign, nowMs: this.#deps.clock.wallMs() },
+      ).catch(
         (error) => {
           // Replace the error, because its message would reveal the timestamps of a database that this token
           // must not see.
@@ -352,7 +351,7 @@ export class Past {
     const timestampMs = "wallMs" in asOf ? asOf.wallMs : store.times.notBefore(asOf.index) ?? 0;
     if (
       Math.min(timestampMs, clock.wallMs()) <=
-        Math.max(reachedMs, restored.timeMs) + USUAL_INTERVALS * status.intervalMs
+      Math.max(reachedMs, restored.timeMs) + USUAL_INTERVALS * status.intervalMs
     ) return;
     throw new NodeError(
       "view_expired",

@@ -76,11 +76,10 @@ Deno.test("Node.restoreAsOf() uses the Raft log if it reaches back far enough, a
   const bench = await Bench.start();
   const { pointsInTime: [, second, third] } = bench;
   const fromLog = await bench.restore("logged", { from: "main", asOf: { wallMs: third!.wallMs } });
-  deepStrictEqual([fromLog.shows.source, fromLog.shows.index, await bench.count("logged")], [
-    "log",
-    third!.index,
-    3,
-  ]);
+  deepStrictEqual(
+    [fromLog.shows.source, fromLog.shows.index, await bench.count("logged")],
+    ["log", third!.index, 3],
+  );
   await bench.forget();
   for (const asOf of [{ wallMs: second!.wallMs + 100 }, { index: second!.index }]) {
     const { shows, index } = await bench.restore("main", { asOf, replace: true });
@@ -130,10 +129,10 @@ Deno.test("Node.restoreAsOf() errors give the requested time and the available r
   for (const bench of [archived, alone]) await bench.forget();
   const dated = /1970-01-02T00:00:00.000Z/;
   for (
-    const [bench, found] of [[archived, /memory has it from 20\S+Z to 20\S+Z; choose a later time$/], [
-      alone,
-      /this node's history begins at 20\S+Z/,
-    ]] as const
+    const [bench, found] of [
+      [archived, /memory has it from 20\S+Z to 20\S+Z; choose a later time$/],
+      [alone, /this node's history begins at 20\S+Z/],
+    ] as const
   ) {
     for (
       const attempt of [

@@ -14,10 +14,10 @@ Deno.test("a truncation reverts a placement, and the name is then no longer pend
   placements.append(6, { placements: [placement("here", 1)] });
   placements.append(7, { placements: [placement("sealed", 2)] });
   placements.forgetThrough(6);
-  deepStrictEqual([placements.at("shop", 6), placements.at("shop")], [
-    placement("here", 1),
-    placement("sealed", 2),
-  ]);
+  deepStrictEqual(
+    [placements.at("shop", 6), placements.at("shop")],
+    [placement("here", 1), placement("sealed", 2)],
+  );
   placements.dropFrom(7);
   deepStrictEqual([placements.at("shop"), [...placements.mayBePending]], [placement("here", 1), []]);
 });

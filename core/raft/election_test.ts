@@ -63,10 +63,10 @@ Deno.test("onVote() changes neither term nor vote for a pre-vote", () => {
   bench.receive(asks({ preVote: true }));
   bench.receive(asks({ preVote: true, from: 3, term: 9 }));
   // A grant carries the requested term.
-  deepStrictEqual(bench.sent("vote_reply").map(({ granted, term }) => [granted, term]), [[true, 5], [
-    true,
-    9,
-  ]]);
+  deepStrictEqual(bench.sent("vote_reply").map(({ granted, term }) => [granted, term]), [
+    [true, 5],
+    [true, 9],
+  ]);
   deepStrictEqual(bench.node.durableHardState, { term: 4, vote: 3 });
   strictEqual(bench.status.term, 4);
 });

@@ -149,10 +149,11 @@ Deno.test("Lease: it needs a quorum of the current membership, and both majoriti
   const bench = LeaseFixture.leader({ membership: membershipOf([1, 2, 3], [4, 5]) });
   bench.readInRound(1, [2]);
   strictEqual(bench.hasLease, true);
-  bench.raft.proposeMembership([{ kind: "promote", id: 4 }, { kind: "promote", id: 5 }, {
-    kind: "remove",
-    id: 2,
-  }]);
+  bench.raft.proposeMembership([
+    { kind: "promote", id: 4 },
+    { kind: "promote", id: 5 },
+    { kind: "remove", id: 2 },
+  ]);
   bench.node.run();
   // A majority of the old voters (1, 2 and 3) has promised, but the new voters (1, 3, 4 and 5) require three
   // promises.

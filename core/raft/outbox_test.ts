@@ -46,11 +46,10 @@ Deno.test("Outbox returns each item once and is then empty", () => {
   outbox.readState({ context: 1, index: 2, rejected: false });
   outbox.sendNow(reply(1));
   strictEqual(outbox.isEmpty, false);
-  deepStrictEqual([outbox.takeEvents().length, outbox.takeReadStates().length, outbox.takeSendNow().length], [
-    1,
-    1,
-    1,
-  ]);
+  deepStrictEqual(
+    [outbox.takeEvents().length, outbox.takeReadStates().length, outbox.takeSendNow().length],
+    [1, 1, 1],
+  );
   deepStrictEqual([outbox.takeEvents(), outbox.takeReadStates(), outbox.takeSendNow()], [[], [], []]);
   strictEqual(outbox.isEmpty, true);
 });

@@ -46,19 +46,18 @@ Deno.test("planChange() changes one voter directly and two voters through joint 
   strictEqual(two.members.some(({ id }) => id === 1), true);
   strictEqual(isVoter(two, 1), true);
   const left = leaveJoint(two);
-  deepStrictEqual([left.voters, left.votersOutgoing, left.members.map(({ id }) => id)], [
-    [2, 3, 4],
-    [],
-    [2, 3, 4, 5],
-  ]);
+  deepStrictEqual(
+    [left.voters, left.votersOutgoing, left.members.map(({ id }) => id)],
+    [[2, 3, 4], [], [2, 3, 4, 5]],
+  );
 });
 
 Deno.test("planChange() demotes in a joint configuration: a learner may still be an outgoing voter", () => {
-  const joint = plan(membershipOf([1, 2, 3], [4]), { kind: "promote", id: 4 }, {
-    kind: "assign",
-    id: 3,
-    role: "learner",
-  });
+  const joint = plan(
+    membershipOf([1, 2, 3], [4]),
+    { kind: "promote", id: 4 },
+    { kind: "assign", id: 3, role: "learner" },
+  );
   deepStrictEqual([joint.voters, joint.learners, joint.votersOutgoing], [[1, 2, 4], [3], [1, 2, 3]]);
   deepStrictEqual(leaveJoint(joint).learners, [3]);
   deepStrictEqual(decodeMembership(encodeMembership(joint)), joint);
@@ -152,11 +151,11 @@ Deno.test("planChange(): every member has one role and can be assigned any non-v
 });
 
 Deno.test("planChange(): a voter becomes a spare only when joint consensus ends", () => {
-  const joint = plan(membershipOf([1, 2, 3], [4]), { kind: "promote", id: 4 }, {
-    kind: "assign",
-    id: 3,
-    role: "spare",
-  });
+  const joint = plan(
+    membershipOf([1, 2, 3], [4]),
+    { kind: "promote", id: 4 },
+    { kind: "assign", id: 3, role: "spare" },
+  );
   deepStrictEqual([joint.spares, isSpare(joint, 3), isVoter(joint, 3)], [[3], false, true]);
   deepStrictEqual([isSpare(leaveJoint(joint), 3), isVoter(leaveJoint(joint), 3)], [true, false]);
 });
@@ -194,8 +193,8 @@ Deno.test("planChange() records removed certificate names and rejects duplicate 
   deepStrictEqual(decodeMembership(encodeMembership(again)), again);
   // Departing voters still participate until joint consensus ends.
   const joint = plan(three, { kind: "remove", id: 1 }, { kind: "remove", id: 2 });
-  deepStrictEqual([joint.removedCertificates, leaveJoint(joint).removedCertificates], [["one", "two"], [
-    "one",
-    "two",
-  ]]);
+  deepStrictEqual(
+    [joint.removedCertificates, leaveJoint(joint).removedCertificates],
+    [["one", "two"], ["one", "two"]],
+  );
 });

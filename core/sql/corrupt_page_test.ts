@@ -88,11 +88,10 @@ for (const pageNumber of [1, 50]) {
     const culprit = unpackResponses(responses)[1]!;
     strictEqual(culprit.ok ? undefined : culprit.error.code, "data_damaged");
     const [corruption] = bench.takeCorruption();
-    deepStrictEqual([corruption?.place, corruption?.pageNumber, corruption?.at], [
-      "file",
-      pageNumber,
-      Infinity,
-    ]);
+    deepStrictEqual(
+      [corruption?.place, corruption?.pageNumber, corruption?.at],
+      ["file", pageNumber, Infinity],
+    );
 
     bench.disk.flipBit("db/main.db", (pageNumber - 1) * PAGE + 200, 1);
     const again = await bench.write("INSERT INTO t VALUES (1000, 'after the repair')");

@@ -146,12 +146,14 @@ export class IntegrityCheck {
     if (this.#standIns.has(description)) return false;
     this.#standIns.set(description, foldCase(name));
     if (kind === "collation") connection.addCollation(name, { compare: () => 1 });
-    else {connection.addFunction(name, {
+    else {
+      connection.addFunction(name, {
         isDeterministic: true,
         isAllowedInSchema: true,
         place: "executor",
         run: () => null,
-      }, () => false);}
+      }, () => false);
+    }
     return true;
   }
 

@@ -59,10 +59,10 @@ function randomRequest(random: SeededRandom, round: number): Step[] {
       random.integer(1, 20),
     ]]],
     () => [["DELETE FROM found WHERE rowid % 3 = ?", [random.integer(0, 2)]]],
-    () => [[`CREATE TABLE extra_${round}(a PRIMARY KEY, b) WITHOUT ROWID`, []], [
-      `INSERT INTO extra_${round} SELECT id, body FROM item`,
-      [],
-    ]],
+    () => [
+      [`CREATE TABLE extra_${round}(a PRIMARY KEY, b) WITHOUT ROWID`, []],
+      [`INSERT INTO extra_${round} SELECT id, body FROM item`, []],
+    ],
     () => [[`ALTER TABLE log ADD COLUMN c${round} DEFAULT ${round}`, []]],
     () => [["DROP TABLE IF EXISTS extra_" + random.integer(0, round), []]],
     () => [

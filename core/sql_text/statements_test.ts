@@ -194,10 +194,11 @@ Deno.test("StatementScanner reports each statement's keyword and line", () => {
   const { statements } = scan(
     "\n-- c\ninsert\ninto t values ('\n');\n\n(1); With x AS (SELECT 1) SELECT * FROM x",
   );
-  assert.deepEqual(statements.map(({ keyword, line }) => [keyword, line]), [["INSERT", 3], ["", 7], [
-    "WITH",
-    7,
-  ]]);
+  assert.deepEqual(statements.map(({ keyword, line }) => [keyword, line]), [
+    ["INSERT", 3],
+    ["", 7],
+    ["WITH", 7],
+  ]);
 });
 
 Deno.test("StatementScanner reports an unterminated construct at the end of the input", () => {

@@ -76,12 +76,10 @@ Deno.test("parseCommandLine() parses the serve flags", () => {
   );
   assert.deepEqual(all.http, { host: "::1", port: 0 });
   assert.deepEqual([all.join, all.bootstrap], [["x:1", "y:2", "z:3", "w:4"], false]);
-  assert.deepEqual([all.exitWithParent, all.createDatabases, all.logFormat, all.readers], [
-    true,
-    false,
-    "json",
-    2,
-  ]);
+  assert.deepEqual(
+    [all.exitWithParent, all.createDatabases, all.logFormat, all.readers],
+    [true, false, "json", 2],
+  );
   assert.deepEqual([all.token, all.clusterSecrets, all.leaseMs], ["t", [SECRET], 250]);
   assert.deepEqual(
     [all.retainMs, all.logBytes, all.checkpointAgeMs, all.checkpointBytes],
@@ -161,12 +159,10 @@ Deno.test("parseCommandLine() prefers flag, then environment, then file, then de
     WALRAFT_HTTP: "",
   };
   const found = options(SERVE, "serve --data flag", environment, files);
-  assert.deepEqual([found.dataDirectory, found.raft.port, found.http.port, found.logLevel], [
-    "flag",
-    3,
-    1,
-    "warn",
-  ]);
+  assert.deepEqual(
+    [found.dataDirectory, found.raft.port, found.http.port, found.logLevel],
+    ["flag", 3, 1, "warn"],
+  );
   assert.equal(options(SERVE, "serve", environment, files).dataDirectory, "variable");
   assert.equal(options(SERVE, "serve --config c.json", {}, files).dataDirectory, "file");
   assert.equal(options(CLUSTER, "cluster", environment, files).nodes, 5);
@@ -434,12 +430,10 @@ Deno.test("parseCommandLine() parses cluster, shell, status, load and demo", () 
   const { urls, database } = options(SHELL, "shell --url http://a:1 shop");
   assert.deepEqual([urls, database], [["http://a:1"], "shop"]);
   const load = options(LOAD, "load --url http://a:1 db file.sql --batch-statements 10");
-  assert.deepEqual([load.urls, load.database, load.file, load.batchStatements], [
-    ["http://a:1"],
-    "db",
-    "file.sql",
-    10,
-  ]);
+  assert.deepEqual(
+    [load.urls, load.database, load.file, load.batchStatements],
+    [["http://a:1"], "db", "file.sql", 10],
+  );
   assert.deepEqual(options(DEMO, "demo --stay false"), {
     dataDirectory: undefined,
     httpPort: 4001,

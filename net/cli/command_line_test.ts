@@ -47,12 +47,10 @@ Deno.test("the Deno tasks and selfCommand() use the same limited permissions", (
   const { walraft, demo, cluster, dev } = denoJson.tasks;
   const command = selfCommand({}, "deno", "main.ts").join(" ");
   assert.doesNotMatch(command, / (-A|--allow-all) /);
-  assert.deepEqual([walraft, demo, cluster, dev], [
-    command,
-    `${command} demo`,
-    `${command} cluster`,
-    `${command} cluster --data data/dev`,
-  ]);
+  assert.deepEqual(
+    [walraft, demo, cluster, dev],
+    [command, `${command} demo`, `${command} cluster`, `${command} cluster --data data/dev`],
+  );
 });
 
 Deno.test("selfCommand() runs the source unless WALRAFT_SELF_COMMAND is set", () => {

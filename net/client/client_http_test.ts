@@ -66,12 +66,10 @@ Deno.test("the client decodes every value type in a response", async () => {
     assert.deepEqual([result.index, result.level, result.ageMs], [12, "stale", 0]);
     node.replayed = true;
     const written = await client.database("main").execute("DELETE");
-    assert.deepEqual([written.changes, written.lastInsertRowid, written.index, written.replayed], [
-      1,
-      7,
-      13,
-      true,
-    ]);
+    assert.deepEqual(
+      [written.changes, written.lastInsertRowid, written.index, written.replayed],
+      [1, 7, 13, true],
+    );
     assert.equal((await client.database("main").batch(["A", "B"])).results.length, 2);
     await client.database("main").query("SELECT", [], { level: "index" });
     assert.equal(node.queries.at(-1)?.index, 13);

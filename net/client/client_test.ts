@@ -44,12 +44,10 @@ Deno.test("query() returns rows as objects or arrays, with columns, types and in
     assert.deepEqual(arrays.rows, [[1, "a"], [2, "b"]]);
     assert.deepEqual(await db.first("SELECT 1"), { id: 1, name: "a" });
     const { json } = node.seen("/v1/databases/main/query")[0] ?? {};
-    assert.deepEqual({ ...json, timeout_ms: 0 }, {
-      sql: "SELECT ?",
-      params: [1, "x"],
-      rows: "arrays",
-      timeout_ms: 0,
-    });
+    assert.deepEqual(
+      { ...json, timeout_ms: 0 },
+      { sql: "SELECT ?", params: [1, "x"], rows: "arrays", timeout_ms: 0 },
+    );
     const timeoutMs = Number(json?.timeout_ms);
     assert.ok(
       Number.isInteger(timeoutMs) && timeoutMs > 0 && timeoutMs <= 30_000,

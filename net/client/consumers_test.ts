@@ -13,9 +13,9 @@ Deno.test("db.consumers creates, acknowledges, lists and deletes consumers", () 
     await assert.rejects(db.consumers.create("two words"), { code: "bad_request" });
     await assert.rejects(db.consumers.delete(".."), { code: "invalid_argument" });
     await assert.rejects(db.consumers.acknowledge("search", NaN), { code: "invalid_argument" });
-    assert.deepEqual([await db.consumers.delete("search"), await db.consumers.delete("search")], [
-      true,
-      false,
-    ]);
+    assert.deepEqual(
+      [await db.consumers.delete("search"), await db.consumers.delete("search")],
+      [true, false],
+    );
     assert.deepEqual(await db.consumers.list(), []);
   }));

@@ -66,10 +66,11 @@ Deno.test("forwardStatements() rejects scripts whose meaning is unclear", () => 
     /comment on line 2 may start a section/,
   );
   for (
-    const [up, down] of [["-- Up", "-- Down drop it"], ["", "-- Down migration: drop"], [
-      "-- migrate:up",
-      "-- Undo",
-    ]]
+    const [up, down] of [
+      ["-- Up", "-- Down drop it"],
+      ["", "-- Down migration: drop"],
+      ["-- migrate:up", "-- Undo"],
+    ]
   ) {
     throws(() => forwardStatements([`${up}\n${CREATE};\n${down}\n${DROP};`]), /comment on line 3 may start/);
   }
@@ -101,10 +102,11 @@ Deno.test("an ambiguous heading is an error only if the statements below it can 
     throws(() => forwardStatements([pair.join(";\n-- Undo\n")]), /may start/, pair[0]);
   }
   for (
-    const pair of [[CREATE, "DROP TABLE b"], [CREATE, "INSERT INTO a VALUES (1)"], [
-      "ALTER TABLE a ADD b",
-      "ALTER TABLE a ADD c",
-    ]]
+    const pair of [
+      [CREATE, "DROP TABLE b"],
+      [CREATE, "INSERT INTO a VALUES (1)"],
+      ["ALTER TABLE a ADD b", "ALTER TABLE a ADD c"],
+    ]
   ) {
     const warnings: string[] = [];
     deepEqual(forwardStatements([pair.join(";\n-- Undo\n")], (warning) => warnings.push(warning)), pair);

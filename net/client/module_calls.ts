@@ -56,17 +56,20 @@ export function moduleCalls<Deployed>(
     return Object.assign(method, watch && { watch: (...given: unknown[]) => watch(procedure, given) });
   };
   const methods = new Map<string, (input?: unknown) => Promise<unknown>>();
-  return new Proxy({}, {
-    get(assigned, name) {
-      // A test may have replaced a method.
-      if (Object.hasOwn(assigned, name)) return Reflect.get(assigned, name);
-      // `await` looks up a `then` property on every object, so that name must not be treated as a procedure.
-      if (typeof name === "symbol" || name === "then") return undefined;
-      const method = methods.get(name) ?? toMethod(name);
-      methods.set(name, method);
-      return method;
+  return new Proxy(
+    {},
+    {
+      get(assigned, name) {
+        // A test may have replaced a method.
+        if (Object.hasOwn(assigned, name)) return Reflect.get(assigned, name);
+        // `await` looks up a `then` property on every object, so that name must not be treated as a procedure.
+        if (typeof name === "symbol" || name === "then") return undefined;
+        const method = methods.get(name) ?? toMethod(name);
+        methods.set(name, method);
+        return method;
+      },
     },
-  }) as ModuleCalls<Deployed>;
+  ) as ModuleCalls<Deployed>;
 }
 
 function toResult({ result, printed }: CallAnswer, { onPrinted }: PrintOptions): unknown {

@@ -32,10 +32,10 @@ async function responseTo(socket: Deno.Conn, request: Uint8Array): Promise<strin
 Deno.test("dqlite and the line protocol name the connection limit", async () => {
   const handshakeAndLeader = new Uint8Array(BigUint64Array.of(1n, 1n, 0n).buffer);
   for (
-    const [Server, request] of [[DqliteServer, handshakeAndLeader], [
-      LineServer,
-      UTF8.encode("Query: SELECT 1\n\n"),
-    ]] as const
+    const [Server, request] of [
+      [DqliteServer, handshakeAndLeader],
+      [LineServer, UTF8.encode("Query: SELECT 1\n\n")],
+    ] as const
   ) {
     const listener = Deno.listen({ hostname, port: 0 });
     const server = new Server({ ...FULL, listener });

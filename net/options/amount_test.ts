@@ -53,10 +53,9 @@ Deno.test("formatted durations and sizes round-trip", async () => {
       assert.equal(parseSize(formatSize(value)), value);
     }),
   );
-  assert.deepEqual([formatDuration(5_400_000), formatDuration(0), formatDuration(61_000)], [
-    "90m",
-    "0",
-    "61s",
-  ]);
+  assert.deepEqual(
+    [formatDuration(5_400_000), formatDuration(0), formatDuration(61_000)],
+    ["90m", "0", "61s"],
+  );
   assert.deepEqual([formatSize(2 ** 30), formatSize(1_025)], ["1GiB", "1025"]);
 });

@@ -53,8 +53,10 @@ export type OptionValues<Specs extends readonly OptionSpec[]> = {
   readonly [Spec in Specs[number] as KeyOf<Spec>]: ValueOf<Spec>;
 };
 
-type KeyOf<Spec extends OptionSpec> = `${CamelCase<Spec["name"]>}${Spec["kind"] extends "duration" ? "Ms"
-  : ""}`;
+type KeyOf<Spec extends OptionSpec> = `${CamelCase<Spec["name"]>}${
+  Spec["kind"] extends "duration" ? "Ms"
+    : ""
+}`;
 
 type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest>>}`

@@ -13,9 +13,12 @@ Deno.test("a removed option fails as a flag, a variable and a config key", () =>
       assertRejected(removed(`--${name}`), `${line} --${name} value`);
       assertRejected(removed(`--${name}`), `${line} --${name}=false`);
       assertRejected(removed(variable), line, { [variable]: "false" });
-      assertRejected(removed(`"${name}" in the config file c`), line, { WALRAFT_CONFIG: "c" }, {
-        c: JSON.stringify({ [name]: false }),
-      });
+      assertRejected(
+        removed(`"${name}" in the config file c`),
+        line,
+        { WALRAFT_CONFIG: "c" },
+        { c: JSON.stringify({ [name]: false }) },
+      );
     }
   }
 });

@@ -197,10 +197,10 @@ withMember(
       await puppet.writeBytes(new Uint8Array(1));
       await harness.pass(1_000);
     }
-    deepEqual([lost()[0]?.facts["kind"], lost()[0]?.facts["text"]], [
-      "violation",
-      "A frame was not finished in 60000 ms",
-    ]);
+    deepEqual(
+      [lost()[0]?.facts["kind"], lost()[0]?.facts["text"]],
+      ["violation", "A frame was not finished in 60000 ms"],
+    );
     puppet.close();
   },
 );

@@ -74,10 +74,10 @@ for (const { title, one, two, code } of MISMATCHES) {
       code === "target" ? 50 : 1,
     );
     await harness.advanceUntil("time passes", () => harness.clock.nowMs() > 20_000, 250);
-    deepEqual(rejections().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [[code, "call"], [
-      code,
-      "raft",
-    ]]);
+    deepEqual(rejections().map(({ facts }) => [facts["code"], facts["channel"]]).sort(), [
+      [code, "call"],
+      [code, "raft"],
+    ]);
     for (const secret of [...one?.secrets ?? [], ...two?.secrets ?? []]) {
       ok(!JSON.stringify(harness.events).includes(secret));
     }

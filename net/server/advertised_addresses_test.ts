@@ -27,11 +27,10 @@ Deno.test("advertisedAddresses() picks the local --join entry for a wildcard lis
     advertisedAddresses(three, (host) => own.includes(host), last).raftAddress;
   // If exactly one `--join` entry is local, the node prefers that entry to its previous address, because
   // machines may swap addresses.
-  assert.deepEqual([again([], "b:7001"), again(["a", "b"], "b:7001"), again(["a"], "b:7001")], [
-    "b:7001",
-    "b:7001",
-    "a:7001",
-  ]);
+  assert.deepEqual(
+    [again([], "b:7001"), again(["a", "b"], "b:7001"), again(["a"], "b:7001")],
+    ["b:7001", "b:7001", "a:7001"],
+  );
   assert.throws(() => again([], "gone:7001"), /none of/);
 });
 

@@ -108,10 +108,13 @@ Deno.test("a direct insert that is too slow releases the write lock, and the row
     } finally {
       performance.now = now;
     }
-    deepStrictEqual([tables, await rowsOf(database, "SELECT count(*), sum(id) FROM t")], [1, [[
-      2_500,
-      3_123_750,
-    ]]]);
+    deepStrictEqual(
+      [tables, await rowsOf(database, "SELECT count(*), sum(id) FROM t")],
+      [1, [[
+        2_500,
+        3_123_750,
+      ]]],
+    );
   }));
 
 Deno.test("a direct insert whose commit has an unknown outcome is not repeated", () =>

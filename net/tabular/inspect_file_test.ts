@@ -282,10 +282,13 @@ Deno.test("inspectFile() asks which array to load from a JSON file that has seve
     7,
   );
   const [question] = (await inspectFile(file)).questions;
-  assert.deepEqual([question?.option, question?.choices.map(({ value }) => value)], ["key", [
-    "people",
-    "orders",
-  ]]);
+  assert.deepEqual(
+    [question?.option, question?.choices.map(({ value }) => value)],
+    ["key", [
+      "people",
+      "orders",
+    ]],
+  );
   const { columns, rows } = await see(file, { key: "orders" });
   assert.deepEqual([columns, rows], ["nr:integer lines:text", [[7, '[{"a":1}]']]]);
 });

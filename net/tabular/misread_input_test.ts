@@ -173,19 +173,25 @@ Deno.test("two spellings of one number need a type", async () => {
       option
     ).join();
   for (
-    const cells of [["1.1", "2", "1.10"], ["1,10", "1,1"], ["3", "3.0"], ["0.50", "0.500"], [
-      ...many,
-      "7.250",
-    ]]
+    const cells of [
+      ["1.1", "2", "1.10"],
+      ["1,10", "1,1"],
+      ["3", "3.0"],
+      ["0.50", "0.500"],
+      [...many, "7.250"],
+    ]
   ) {
     assert.equal(await asks(cells), "type", cells.at(-1));
     for (const x of ["text", "real"] as const) assert.equal(await asks(cells, { types: { x } }), "");
   }
   for (
-    const cells of [["1.10", "1.10", "2.50"], ["1.9", "1.10"], ["2", "3.0"], ["1,000.5", "1.0"], [
-      ...many,
-      "1.0",
-    ]]
+    const cells of [
+      ["1.10", "1.10", "2.50"],
+      ["1.9", "1.10"],
+      ["2", "3.0"],
+      ["1,000.5", "1.0"],
+      [...many, "1.0"],
+    ]
   ) {
     assert.equal(await asks(cells), "", cells.at(-1));
   }

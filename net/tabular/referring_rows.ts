@@ -91,8 +91,8 @@ async function keepReferringRows(
     const { rows: [lost] } = await tx.query<{ count: number }>(
       `SELECT count(*) AS count FROM ${quoteName(child)} AS c
        WHERE ${lacksParent(reference, isInFile(reference, replacement))} AND (${
-        valuesOf(reference)
-      }) NOT IN ${orphansOf(i)}`,
+         valuesOf(reference)
+       }) NOT IN ${orphansOf(i)}`,
     );
     if (lost!.count > 0) {
       const rows = Number(lost!.count) === 1

@@ -28,10 +28,14 @@ const minio = ignore ? undefined! : await Minio.start({
 addEventListener("unload", () => minio?.[Symbol.dispose]());
 
 function open(url: string, encryption?: ArchiveEncryption, environment = minio.environment) {
-  return openStore(url, { clock: new SystemClock(), random: new SystemRandom(), encryption }, {
-    variable: (name) => environment[name],
-    readFile: (path) => path === environment.AWS_CA_BUNDLE ? Deno.readTextFileSync(path) : undefined,
-  });
+  return openStore(
+    url,
+    { clock: new SystemClock(), random: new SystemRandom(), encryption },
+    {
+      variable: (name) => environment[name],
+      readFile: (path) => path === environment.AWS_CA_BUNDLE ? Deno.readTextFileSync(path) : undefined,
+    },
+  );
 }
 
 /** Sends a request that walraft itself never sends, and returns the response headers. */

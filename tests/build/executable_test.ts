@@ -124,10 +124,10 @@ Deno.test("the executable runs in an empty directory on a machine without Deno",
   await withBuiltExecutable(async (executable) => {
     await test.step("--version works and leaves the working directory empty", async () => {
       for (
-        const [run, said] of [["first run", /^walraft: Unpacking 1\d\d MB .*\n$/], [
-          "later run",
-          /^$/,
-        ]] as const
+        const [run, said] of [
+          ["first run", /^walraft: Unpacking 1\d\d MB .*\n$/],
+          ["later run", /^$/],
+        ] as const
       ) {
         const { code, stdout, stderr } = await executable.command(["--version"]).output();
         assert.match(text.decode(stderr), said, run);

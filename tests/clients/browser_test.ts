@@ -6,8 +6,7 @@ import { ADMIN_TOKEN, type Site, startSite, tokenFor } from "./browser/site.ts";
 import { hasBrowser } from "./console_browser.ts";
 
 /** Keeps the user's name and the number of posts in `seen`, and waits for the first result. */
-const watchStatus = (client = "db") =>
-  `new Promise((resolve, onError) =>
+const watchStatus = (client = "db") => `new Promise((resolve, onError) =>
     ${client}.module("blog").status.watch((status) => resolve(seen = status), { onError }))`;
 
 async function sees(page: Page, expected: unknown, expression = "seen"): Promise<void> {

@@ -70,10 +70,10 @@ async function useClient(client: Client): Promise<void> {
 async function assertNonBlocking(client: Client): Promise<void> {
   const count = "SELECT count(*) AS n FROM book";
   for (
-    const [changed, isRejected] of [["author SET born = 1930", false], [
-      "book SET author = NULL",
-      true,
-    ]] as const
+    const [changed, isRejected] of [
+      ["author SET born = 1930", false],
+      ["book SET author = NULL", true],
+    ] as const
   ) {
     const tx = await client.transaction("deferred");
     await tx.execute(isRejected ? "SELECT author FROM book" : count);
@@ -173,10 +173,11 @@ async function useDBeaverRequests(url: string): Promise<void> {
   const select = respond('"n","b"', '[9007199254740993,{"base64":"AQI="}]', 0);
   deepStrictEqual(await send("SELECT 9007199254740993 AS n, x'0102' AS b"), [200, `[${select}]`]);
   deepStrictEqual(
-    await send("CREATE TABLE t (a, b)", { q: "INSERT INTO t VALUES (?, ?)", params: ["x", 1.5] }, {
-      q: "SELECT a AS a, :b AS b FROM t WHERE b = 1.5",
-      params: { b: { base64: "AQI=" } },
-    }),
+    await send(
+      "CREATE TABLE t (a, b)",
+      { q: "INSERT INTO t VALUES (?, ?)", params: ["x", 1.5] },
+      { q: "SELECT a AS a, :b AS b FROM t WHERE b = 1.5", params: { b: { base64: "AQI=" } } },
+    ),
     [
       200,
       `[${respond("", "", 0)},${respond("", "", 1)},${respond('"a","b"', '["x",{"base64":"AQI="}]', 0)}]`,

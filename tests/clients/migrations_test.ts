@@ -49,10 +49,13 @@ async function useKnex(port: number): Promise<void> {
       string,
       unknown
     >;
-    deepStrictEqual([title, user], [
-      { defaultValue: null, type: "varchar", maxLength: 80, nullable: true },
-      { defaultValue: null, type: "int", maxLength: null, nullable: true },
-    ]);
+    deepStrictEqual(
+      [title, user],
+      [
+        { defaultValue: null, type: "varchar", maxLength: 80, nullable: true },
+        { defaultValue: null, type: "int", maxLength: null, nullable: true },
+      ],
+    );
     await knex("users").where({ id: 1 }).delete();
     deepStrictEqual((await knex("articles").select("id")).map(({ id }) => id), [2]);
   } finally {
@@ -132,12 +135,16 @@ async function useSequelize(port: number): Promise<void> {
   });
   try {
     const define = (isLater: boolean) => {
-      const user = sequelize.define("User", {
-        email: { type: DataTypes.STRING(isLater ? 90 : 50), unique: true, allowNull: false },
-        kind: DataTypes.ENUM("a", ...(isLater ? ["b"] : [])),
-        price: DataTypes.DECIMAL(8, 2),
-        ...(isLater ? { age: { type: DataTypes.INTEGER, defaultValue: 3 } } : {}),
-      }, { indexes: [{ fields: ["price"] }] });
+      const user = sequelize.define(
+        "User",
+        {
+          email: { type: DataTypes.STRING(isLater ? 90 : 50), unique: true, allowNull: false },
+          kind: DataTypes.ENUM("a", ...(isLater ? ["b"] : [])),
+          price: DataTypes.DECIMAL(8, 2),
+          ...(isLater ? { age: { type: DataTypes.INTEGER, defaultValue: 3 } } : {}),
+        },
+        { indexes: [{ fields: ["price"] }] },
+      );
       const post = sequelize.define("Post", { title: DataTypes.STRING });
       user.hasMany(post, { onDelete: "CASCADE" });
       post.belongsTo(user);
@@ -185,12 +192,10 @@ Deno.test("frameworks can migrate their schemas", async (test) => {
     for (const isLater of [false, true, true]) {
       await useTypeOrm(port, isLater, async (source) => {
         const [post] = await source.getRepository("Post").find({ relations: { user: { tags: true } } });
-        deepStrictEqual([String(post!.id), post!.text, post!.user.kind, post!.user.tags[0].label], [
-          "1",
-          "t",
-          "a",
-          "x",
-        ]);
+        deepStrictEqual(
+          [String(post!.id), post!.text, post!.user.kind, post!.user.tags[0].label],
+          ["1", "t", "a", "x"],
+        );
         if (isLater) strictEqual(post!.words, 7);
       });
     }

@@ -51,9 +51,12 @@ async function useMysql2(connection: Connection): Promise<void> {
     "UPDATE item SET size = 'large' WHERE id = 2; SELECT size FROM item; SELECT 1 AS a",
   );
   // A column with mixed value types is returned as text.
-  deepStrictEqual(JSON.parse(JSON.stringify(several)).slice(1), [[{ size: "1.5" }, { size: "large" }], [{
-    a: 1,
-  }]]);
+  deepStrictEqual(JSON.parse(JSON.stringify(several)).slice(1), [
+    [{ size: "1.5" }, { size: "large" }],
+    [{
+      a: 1,
+    }],
+  ]);
 
   await connection.beginTransaction();
   await connection.query("DELETE FROM item");

@@ -245,10 +245,11 @@ Deno.test("migration tools keep the rows that refer to a rebuilt table", async (
         await db.batch(ROWS);
         const isRejected = REJECTED.includes(name);
         await (isRejected ? rejects(rebuild(target), /one transaction or batch/) : rebuild(target));
-        deepStrictEqual((await db.query("SELECT * FROM pet", [], { rows: "arrays" })).rows, [[1, 1], [2, 1], [
-          3,
-          2,
-        ]]);
+        deepStrictEqual((await db.query("SELECT * FROM pet", [], { rows: "arrays" })).rows, [
+          [1, 1],
+          [2, 1],
+          [3, 2],
+        ]);
         match(
           (await db.first<{ sql: string }>("SELECT sql FROM sqlite_schema WHERE name = 'owner'"))!.sql,
           isRejected ? /name TEXT\)/ : /CHECK/,

@@ -19,11 +19,10 @@ Deno.test("walraft bench measures through a follower with TLS and a token, and l
   const decoder = new TextDecoder();
   assert.equal(code, 0, decoder.decode(stdout) + decoder.decode(stderr));
   const report = JSON.parse(decoder.decode(stdout));
-  assert.deepEqual([report.errors_by_code, report.not_measured_reason, report.check.result], [
-    [],
-    null,
-    "passed",
-  ]);
+  assert.deepEqual(
+    [report.errors_by_code, report.not_measured_reason, report.check.result],
+    [[], null, "passed"],
+  );
   assert.ok(report.replicated_bytes_per_write > 0);
   assert.doesNotMatch(
     JSON.stringify((await follower.request("GET", "/v1/databases")).body.databases),

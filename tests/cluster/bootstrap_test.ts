@@ -101,10 +101,10 @@ Deno.test("a node that fails to start or is unreachable at its advertised addres
     lost.start();
     mistaken.start();
     for (
-      const [node, reason] of [[lost, /cannot reach it there \(Cannot connect/], [
-        mistaken,
-        /another node/,
-      ]] as const
+      const [node, reason] of [
+        [lost, /cannot reach it there \(Cannot connect/],
+        [mistaken, /another node/],
+      ] as const
     ) {
       await eventually(`${node.name} reports the problem`, async () => {
         const { status, body } = await node.request("GET", "/readyz");

@@ -61,10 +61,10 @@ Deno.test("every node accepts requests from other nodes' consoles and enforces t
   await test.step("a download link from one node works once on another node, without a token", async () => {
     const { path } = await connect(urls[0]!, { token, discover: false }).database("shop").backupLink();
     const response = await fetch(urls[1]! + path);
-    deepStrictEqual([response.status, response.headers.get("content-disposition")], [
-      200,
-      'attachment; filename="shop.db"',
-    ]);
+    deepStrictEqual(
+      [response.status, response.headers.get("content-disposition")],
+      [200, 'attachment; filename="shop.db"'],
+    );
     match(new TextDecoder().decode(await response.bytes()), /^SQLite format 3/);
     for (const url of urls) {
       const again = await fetch(url + path);

@@ -246,8 +246,12 @@ export class CrashFaults {
       if (!isGone()) Deno.kill(victim, "SIGCONT");
     };
     if (fault === "serving_stopped" && plan.restart !== "after_pause") await delay(plan.downMs);
-    else {await eventually(`serving process ${victim} of ${node.name} has ended`, () =>
-        Promise.resolve(isGone()));}
+    else {
+      await eventually(
+        `serving process ${victim} of ${node.name} has ended`,
+        () => Promise.resolve(isGone()),
+      );
+    }
     this.#resumeServing();
     this.#resumeServing = undefined;
   }

@@ -77,10 +77,10 @@ Deno.test("modules are deployed to a running node", async (test) => {
     const library = Array.from({ length: 8_000 }, () => random.word().toString(36)).join();
     const short = moduleText("buy: () => 7");
     for (
-      const [code, sizes] of [[`${short} /* ${library} */`, "long,-,-"], [
-        short,
-        "short,-,short,short",
-      ]] as const
+      const [code, sizes] of [
+        [`${short} /* ${library} */`, "long,-,-"],
+        [short, "short,-,short,short"],
+      ] as const
     ) {
       const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(code)));
       const send = deploying({ name: "shop", hash: digest.toHex(), code, map: "" }, {});

@@ -64,10 +64,10 @@ async function joins(fleet: ProcessFleet): Promise<void> {
 
   await restart(fleet, "b", (options) => options.splice(options.indexOf("--jwt-key-file"), 2));
   for (let run = 0; run < 2; run++) match(await fleet.ok("b", "fleet", "join", "b"), /b is a member/);
-  deepStrictEqual([await accepting(fleet, kept.token), await accepting(fleet, revoked.token)], [
-    ["a", "b"],
-    [],
-  ]);
+  deepStrictEqual(
+    [await accepting(fleet, kept.token), await accepting(fleet, revoked.token)],
+    [["a", "b"], []],
+  );
   deepStrictEqual(await pinned(fleet, "b").quotas(), await a.quotas());
   deepStrictEqual(await pinned(fleet, "b").compatibility(), await a.compatibility());
 }
@@ -78,9 +78,13 @@ async function sharesTokens(fleet: ProcessFleet): Promise<void> {
   deepStrictEqual(await accepting(fleet, token), ["a", "b"]);
   equal((await fleet.client("a").tokens()).filter((each) => each.id === id).length, 1);
   for (
-    const [method, path, body] of [["GET", ""], ["DELETE", `/${id}`], ["POST", "", {
-      role: "monitor",
-    }]] as const
+    const [method, path, body] of [
+      ["GET", ""],
+      ["DELETE", `/${id}`],
+      ["POST", "", {
+        role: "monitor",
+      }],
+    ] as const
   ) {
     equal(
       (await nodeOf(fleet, "a").request(method, `/v1/tokens${path}`, body)).body.error.code,

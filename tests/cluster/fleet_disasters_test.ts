@@ -40,10 +40,10 @@ async function untilArchived(fleet: ProcessFleet, cluster: string): Promise<void
 Deno.test("a lost cluster is replaced from its archive", { ignore: isMinioMissing }, async () => {
   using minio = await Minio.start();
   const setup = { bucket: minio.url, environment: minio.environment, archives: true, token: TOKEN };
-  await using fleet = await ProcessFleet.start({ a: 1, b: 1 }, {
-    ...setup,
-    extra: ["--archive-every=1s", QUICK_ELECTION],
-  });
+  await using fleet = await ProcessFleet.start(
+    { a: 1, b: 1 },
+    { ...setup, extra: ["--archive-every=1s", QUICK_ELECTION] },
+  );
   const grants = [{ database: "*", right: "write" }] as const;
   const [kept, revoked] = await Promise.all([0, 1].map(() => fleet.client("a").createToken({ grants })));
   for (const name of ["stayed", "gone"]) await add(fleet, "a", name, "first");
@@ -95,11 +95,10 @@ Deno.test("a lost cluster is replaced from its archive", { ignore: isMinioMissin
 });
 
 Deno.test("a restore fails if another cluster took a name after the store and its owner were lost", async () => {
-  await using fleet = await ProcessFleet.start({ a: 1, b: 1 }, {
-    archives: true,
-    token: TOKEN,
-    extra: ["--archive-every=1s", QUICK_ELECTION],
-  });
+  await using fleet = await ProcessFleet.start(
+    { a: 1, b: 1 },
+    { archives: true, token: TOKEN, extra: ["--archive-every=1s", QUICK_ELECTION] },
+  );
   for (const name of ["early", "kept", "taken"]) await add(fleet, "a", name, "first");
   await untilArchived(fleet, "a");
   await fleet.cluster("a").nodes[0]!.kill();
@@ -121,11 +120,10 @@ Deno.test("a restore fails if another cluster took a name after the store and it
 });
 
 Deno.test("no restore or recovery revives a database that moved, or an older epoch", async () => {
-  await using fleet = await ProcessFleet.start({ a: 2, b: 1 }, {
-    archives: true,
-    token: TOKEN,
-    extra: ["--election-timeout-ms=1500", "--archive-every=1s"],
-  });
+  await using fleet = await ProcessFleet.start(
+    { a: 2, b: 1 },
+    { archives: true, token: TOKEN, extra: ["--election-timeout-ms=1500", "--archive-every=1s"] },
+  );
   const [node, other] = fleet.cluster("a").nodes;
   const [image, oldArchive, oldFiles, newFiles] = ["image", "old-archive", "old", "new"]
     .map((name) => `${fleet.directory}/${name}`) as [string, string, string, string];

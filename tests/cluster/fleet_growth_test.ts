@@ -120,11 +120,10 @@ async function dump({ port, tenants }: Application): Promise<void> {
 }
 
 Deno.test("a fleet grows to three clusters and retires the first, behind one address", async (test) => {
-  await using fleet = await ProcessFleet.start({ a: 1, b: 1 }, {
-    token: TOKEN,
-    protocol: "mysql",
-    extra: [QUICK_ELECTION],
-  });
+  await using fleet = await ProcessFleet.start(
+    { a: 1, b: 1 },
+    { token: TOKEN, protocol: "mysql", extra: [QUICK_ELECTION] },
+  );
   await fleet.add("c", 1);
   await fleet.client("a").database("template").execute("CREATE TABLE item (name TEXT)");
   const application = new Application(fleet);

@@ -70,10 +70,10 @@ Deno.test("invalid input gets a clear error and does not affect other requests",
       ENDLESS.replace("count(*)", "i")
     } LIMIT 70)`;
     const big = await node.execute(blobs);
-    deepStrictEqual([big.body.error.code, big.body.error.limit.name], [
-      "transaction_too_large",
-      "transaction_bytes",
-    ]);
+    deepStrictEqual(
+      [big.body.error.code, big.body.error.limit.name],
+      ["transaction_too_large", "transaction_bytes"],
+    );
     deepStrictEqual((await node.query("SELECT count(*) FROM big")).body.rows, [[0]]);
     const deep = await node.query(`SELECT ${Array(4_000).fill("1").join("+")}`);
     strictEqual(deep.body.error.code, "sql_error");
@@ -147,10 +147,10 @@ Deno.test("with --token, only health checks work unauthenticated, and the token 
     method: "OPTIONS",
     headers: { origin: "https://app.example", "access-control-request-method": "POST" },
   });
-  deepStrictEqual([asked.status, asked.headers.get("access-control-allow-origin")], [
-    204,
-    "https://app.example",
-  ]);
+  deepStrictEqual(
+    [asked.status, asked.headers.get("access-control-allow-origin")],
+    [204, "https://app.example"],
+  );
   strictEqual((await node.execute("SELECT 1", [], { authorization: `Bearer ${token}` })).status, 200);
   const ended = node.ended();
   Deno.kill(node.processId, "SIGTERM");

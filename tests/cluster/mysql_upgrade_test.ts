@@ -75,10 +75,11 @@ async function run(node: NodeProcess, program: Program): Promise<void> {
   await runProgram(client, program);
 }
 
-const OLD_PROGRAMS = [[RELEASE_0_2, PROGRAM_0_2], [RELEASE_0_3, PROGRAM_0_3], [
-  RELEASE_0_4,
-  PROGRAM_0_4,
-]] as const;
+const OLD_PROGRAMS = [
+  [RELEASE_0_2, PROGRAM_0_2],
+  [RELEASE_0_3, PROGRAM_0_3],
+  [RELEASE_0_4, PROGRAM_0_4],
+] as const;
 
 for (const [commit, program] of OLD_PROGRAMS) {
   fromRelease(
@@ -124,11 +125,13 @@ fromRelease(
       [`SELECT at FROM ${database}.t`, expected],
     ];
     await setOld(first, "shop", { release: "0.4" });
-    await run(first, [["CREATE DATABASE shop"], ["USE shop"], [IN_ZONE], [
-      "CREATE TABLE t (at TIMESTAMP NULL)",
-    ], [
-      `INSERT INTO t VALUES ('${WRITTEN}')`,
-    ]]);
+    await run(first, [
+      ["CREATE DATABASE shop"],
+      ["USE shop"],
+      [IN_ZONE],
+      ["CREATE TABLE t (at TIMESTAMP NULL)"],
+      [`INSERT INTO t VALUES ('${WRITTEN}')`],
+    ]);
     await replace(cluster, first, PRESENT_PROGRAM);
     await run(first, read("shop", UNCONVERTED));
     for (const node of [first, second]) {

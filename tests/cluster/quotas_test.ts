@@ -97,10 +97,13 @@ Deno.test("quota errors give the quota's name and value, and other databases are
       const at = responses.findIndex(({ status }) => status === 429);
       ok(at >= 0, JSON.stringify(bodies));
       const { code, retry, limit } = bodies[at].error;
-      deepStrictEqual([code, retry, limit], ["rate_limited", "safe", {
-        name: "writes_per_second",
-        value: 1,
-      }]);
+      deepStrictEqual(
+        [code, retry, limit],
+        ["rate_limited", "safe", {
+          name: "writes_per_second",
+          value: 1,
+        }],
+      );
       strictEqual(responses[at]!.headers.get("retry-after"), "1");
       const reads = Array.from({ length: 30 }, () => query(node, "greedy", "SELECT count(*) FROM t"));
       (await Promise.all(reads)).forEach(assertSuccess);

@@ -55,11 +55,11 @@ Deno.test("a dqlite client with a certificate is relayed over TLS while the owne
 
   const { clusterId } = (await admin.fleet())!.clusters[0]!;
   for (
-    const [bearer, cluster, status] of [["wrong", clusterId, 401], [token, clusterId, 403], [
-      TOKEN,
-      "other",
-      409,
-    ]] as const
+    const [bearer, cluster, status] of [
+      ["wrong", clusterId, 401],
+      [token, clusterId, 403],
+      [TOKEN, "other", 409],
+    ] as const
   ) {
     const headers = {
       authorization: `Bearer ${bearer}`,

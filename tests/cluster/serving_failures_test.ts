@@ -78,9 +78,10 @@ async function killedChild(node: NodeProcess, child: number): Promise<void> {
   const closed = once(await openTransaction(node), "close");
   await blocker.send("execute", ENDLESS_WRITE);
   const blocking = await untilActive(node, "write");
-  const [write, key] = [{ sql: "INSERT INTO t VALUES (1)", timeout_ms: 600_000 }, {
-    "idempotency-key": "kept",
-  }];
+  const [write, key] = [
+    { sql: "INSERT INTO t VALUES (1)", timeout_ms: 600_000 },
+    { "idempotency-key": "kept" },
+  ];
   await writer.send("execute", write, key);
   await untilActive(node, "write", "VALUES");
   await reader.send("query", ENDLESS_QUERY);

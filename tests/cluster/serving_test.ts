@@ -180,9 +180,11 @@ async function largeTransfers({ node, one, two }: Served): Promise<void> {
 async function liveQuery({ node, children: [child], two }: Served): Promise<void> {
   {
     using stream = await Connection.to(node, child);
-    await stream.send("query", { sql: "SELECT upper(a) FROM t WHERE a = 'live'" }, {
-      accept: "text/event-stream",
-    });
+    await stream.send(
+      "query",
+      { sql: "SELECT upper(a) FROM t WHERE a = 'live'" },
+      { accept: "text/event-stream" },
+    );
     await stream.readUntil("data: ");
     await two.post("execute", { sql: "INSERT INTO t VALUES ('live')" });
     await stream.readUntil("LIVE");

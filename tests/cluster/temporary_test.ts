@@ -32,9 +32,12 @@ Deno.test("temporary objects work through a follower", async (test) => {
 
 async function hrana(node: NodeProcess, request: object, token = TOKEN): Promise<void> {
   const requests = [request, { type: "close" }];
-  const { body } = await node.request("POST", "/v2/pipeline", { requests }, {
-    authorization: `Bearer ${token}`,
-  });
+  const { body } = await node.request(
+    "POST",
+    "/v2/pipeline",
+    { requests },
+    { authorization: `Bearer ${token}` },
+  );
   if (body.results[0].type === "error") throw new Error(body.results[0].error.message);
 }
 
@@ -88,9 +91,12 @@ async function testPermissions(node: NodeProcess): Promise<void> {
   ];
   await sequence(node, allowed.join(";"), token);
   const batch = (...texts: string[]) =>
-    node.request("POST", "/v1/databases/main/batch", { statements: texts.map((sql) => ({ sql })) }, {
-      authorization: `Bearer ${token}`,
-    });
+    node.request(
+      "POST",
+      "/v1/databases/main/batch",
+      { statements: texts.map((sql) => ({ sql })) },
+      { authorization: `Bearer ${token}` },
+    );
   strictEqual((await batch(...allowed)).status, 200);
   for (
     const sql of [

@@ -64,9 +64,12 @@ export async function ready(cluster: ProcessCluster): Promise<void> {
  */
 export async function writeOnce(cluster: ProcessCluster, database: string, isDone: boolean): Promise<void> {
   for (const [i, node] of cluster.nodes.entries()) {
-    const { status, body } = await node.request("POST", `/v1/databases/${database}/execute`, {
-      sql: "CREATE TABLE once AS SELECT 1",
-    }, { "idempotency-key": "before the upgrade" });
+    const { status, body } = await node.request(
+      "POST",
+      `/v1/databases/${database}/execute`,
+      { sql: "CREATE TABLE once AS SELECT 1" },
+      { "idempotency-key": "before the upgrade" },
+    );
     deepStrictEqual([status, body.replayed], [200, isDone || i > 0 ? true : undefined], JSON.stringify(body));
   }
 }

@@ -389,9 +389,10 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
       "the <quick> fox",
     ]]);
     assert.deepEqual(run(connection, `SELECT '{"a":[1,2]}' ->> '$.a[1]'`), [[2]]);
-    assert.deepEqual(run(connection, "SELECT sum(column1) OVER (ORDER BY column1) FROM (VALUES (1), (2))"), [[
-      1,
-    ], [3]]);
+    assert.deepEqual(run(connection, "SELECT sum(column1) OVER (ORDER BY column1) FROM (VALUES (1), (2))"), [
+      [1],
+      [3],
+    ]);
     run(connection, "CREATE TABLE s(id INTEGER PRIMARY KEY, n INT DEFAULT 0) STRICT");
     const upsert = "INSERT INTO s(id) VALUES (1) ON CONFLICT DO UPDATE SET n = n + 1 RETURNING n";
     assert.deepEqual([run(connection, upsert), run(connection, upsert)], [[[0]], [[1]]]);
@@ -549,11 +550,10 @@ export function sqlEngineContract(name: string, load: () => EngineModule): void 
     const schema = 'CREATE TABLE IF NOT EXISTS t(a CHECK (a <> "abc"))';
     const { quotedTexts, quotedTextsInSchema } = EngineOption;
     for (
-      const [option, accepted, rejected] of [[quotedTexts, query, schema], [
-        quotedTextsInSchema,
-        schema,
-        query,
-      ]] as const
+      const [option, accepted, rejected] of [
+        [quotedTexts, query, schema],
+        [quotedTextsInSchema, schema, query],
+      ] as const
     ) {
       connection.setOption(quotedTexts, option === quotedTexts);
       connection.setOption(quotedTextsInSchema, option === quotedTextsInSchema);

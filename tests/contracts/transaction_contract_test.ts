@@ -155,14 +155,17 @@ const CASES: Readonly<Record<string, (subject: Subject) => Promise<void>>> = {
   async "describes itself after a write"({ transaction, implementation }) {
     await run(transaction, "INSERT INTO t VALUES (2)");
     const { isReadOnly, isConcurrent, isKeyed, isProvisional, shownIndex, hasWriter } = transaction;
-    deepStrictEqual({ isReadOnly, isConcurrent, isKeyed, isProvisional, shownIndex }, {
-      isReadOnly: false,
-      isConcurrent: implementation.isConcurrent === true,
-      isKeyed: implementation.isNested !== true,
-      isProvisional: false,
-      // A follower would acknowledge the commit without asking the leader.
-      shownIndex: undefined,
-    });
+    deepStrictEqual(
+      { isReadOnly, isConcurrent, isKeyed, isProvisional, shownIndex },
+      {
+        isReadOnly: false,
+        isConcurrent: implementation.isConcurrent === true,
+        isKeyed: implementation.isNested !== true,
+        isProvisional: false,
+        // A follower would acknowledge the commit without asking the leader.
+        shownIndex: undefined,
+      },
+    );
     // Unless it is keyed, a session would report that its commit stores nothing.
     ok(hasWriter !== false || isKeyed);
   },

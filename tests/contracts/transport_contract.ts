@@ -271,11 +271,10 @@ function callContract(withPair: WithPair): void {
     heardByTwo.serve = () => Promise.reject(new NodeError("constraint_failed", "Cannot insert 5", details));
     await rejects(settle(harness, one.call(2, "write", new Uint8Array(), 1_000)), (error) => {
       ok(error instanceof NodeError);
-      deepEqual([error.code, error.message, error.details], [
-        "constraint_failed",
-        "Cannot insert 5",
-        details,
-      ]);
+      deepEqual(
+        [error.code, error.message, error.details],
+        ["constraint_failed", "Cannot insert 5", details],
+      );
       return true;
     });
     heardByTwo.serve = () => Promise.reject(new TypeError("oops"));

@@ -337,11 +337,11 @@ Deno.test("an invalid frame closes the connection only after the response to the
   // waiting for it. The first request completes asynchronously, the second completes immediately, and the
   // third closes the connection.
   for (
-    const first of [insert, { kind: "client", clientId: 1 }, {
-      kind: "connect",
-      nodeId: 1,
-      address: "a",
-    }] as const
+    const first of [
+      insert,
+      { kind: "client", clientId: 1 },
+      { kind: "connect", nodeId: 1, address: "a" },
+    ] as const
   ) {
     const client = await wire.open();
     const writer = new TupleWriter();

@@ -120,9 +120,15 @@ for (const engine of ENGINE_NAMES) {
       for (const sql of ["BEGIN IMMEDIATE", "PRAGMA user_version = 1", "DROP TABLE step", "VACUUM"]) {
         deepStrictEqual(await client.failure(sql), [8, "attempt to write a readonly database"]);
       }
-      deepStrictEqual([await client.values("PRAGMA query_only"), await other.values("PRAGMA query_only")], [[[
-        1,
-      ]], [[0]]]);
+      deepStrictEqual(
+        [await client.values("PRAGMA query_only"), await other.values("PRAGMA query_only")],
+        [
+          [[
+            1,
+          ]],
+          [[0]],
+        ],
+      );
       await other.run("DELETE FROM step");
       await client.run("PRAGMA query_only = OFF");
       strictEqual(await prepared(), 0);

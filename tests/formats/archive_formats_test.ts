@@ -150,10 +150,10 @@ Deno.test("notes with marks, and a node's local record, match their golden files
   const writer = { nodeId: 2, site: SITE };
   const origin = { clusterHash: 7, index: 4_712, stamp: { owner: 3, epoch: MARK.epoch, hash: MARK.hash } };
   const drop = { index: 4_712, timeMs: 1_798_106_400_003, last: 2, origin };
-  deepStrictEqual([encodeDropNote(drop), drop], [
-    stored("marked_dropped.note"),
-    decodeDropNote(stored("marked_dropped.note")),
-  ]);
+  deepStrictEqual(
+    [encodeDropNote(drop), drop],
+    [stored("marked_dropped.note"), decodeDropNote(stored("marked_dropped.note"))],
+  );
 
   const loss = { wallMs: 1_798_106_400_000, text: "files were deleted" };
   const check = { count: 0, beganMs: 0 };
@@ -168,10 +168,10 @@ Deno.test("notes with marks, and a node's local record, match their golden files
     loss,
     isReleased: true,
   } as const;
-  deepStrictEqual([encodeProgress(progress), progress], [
-    stored("marked_progress.note"),
-    decodeProgress(stored("marked_progress.note")),
-  ]);
+  deepStrictEqual(
+    [encodeProgress(progress), progress],
+    [stored("marked_progress.note"), decodeProgress(stored("marked_progress.note"))],
+  );
 
   const epochs = [{ first: 2, last: 4_712, term: 2, hash: MARK.epoch, hasData: true }];
   const conflict = { owner: "3-17", problem: "a copy wrote to it" };
@@ -185,10 +185,10 @@ Deno.test("notes with marks, and a node's local record, match their golden files
     conflict,
     behindSinceMs: 17,
   };
-  deepStrictEqual([encodeLocalRecord(record), record], [
-    stored("archive-state"),
-    decodeLocalRecord(stored("archive-state")),
-  ]);
+  deepStrictEqual(
+    [encodeLocalRecord(record), record],
+    [stored("archive-state"), decodeLocalRecord(stored("archive-state"))],
+  );
 
   const store = new MemoryObjectStore();
   await reacquireArchive(store, clusterId, { reach: MARK, writer }, 1_798_106_400_000);

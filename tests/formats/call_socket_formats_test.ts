@@ -63,18 +63,22 @@ Deno.test("the node reads the golden calls, and writes the golden responses", as
   const written: string[] = [];
   connection.onWrite = (frame) => void written.push(...payloadsOf(frame, false));
   const seen: unknown[] = [];
-  const socket = new ServedSocket(connection, { headers: new Map([["authorization", "Bearer first"]]) }, {
-    handle({ path, query, headers, body, repeated }) {
-      seen.push([path, query, headers.get("authorization"), headers.get("idempotency-key"), body.length]);
-      const facts = { index: 7, ageMs: 0.5, timeMs: 2 };
-      if (repeated !== undefined) return { status: 200, headers: [], body: ['"rows":[]'], facts };
-      return query === "" ? { status: 200, headers: [], body: ['{"rows":[]}'] } : new Promise(() => {});
+  const socket = new ServedSocket(
+    connection,
+    { headers: new Map([["authorization", "Bearer first"]]) },
+    {
+      handle({ path, query, headers, body, repeated }) {
+        seen.push([path, query, headers.get("authorization"), headers.get("idempotency-key"), body.length]);
+        const facts = { index: 7, ageMs: 0.5, timeMs: 2 };
+        if (repeated !== undefined) return { status: 200, headers: [], body: ['"rows":[]'], facts };
+        return query === "" ? { status: 200, headers: [], body: ['{"rows":[]}'] } : new Promise(() => {});
+      },
+      isShed: () => true,
+      idleMsMax: Infinity,
+      clock: new ManualClock(),
+      metrics: new HttpMetrics(),
     },
-    isShed: () => true,
-    idleMsMax: Infinity,
-    clock: new ManualClock(),
-    metrics: new HttpMetrics(),
-  });
+  );
   connection.push(frameOf(Opcode.binary, Uint8Array.fromHex(CALLS), 1));
   await Promise.all([socket.run(), setImmediate().then(() => connection.close())]);
   deepStrictEqual(seen, [

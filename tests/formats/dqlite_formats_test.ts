@@ -149,10 +149,10 @@ const OTHERS: Messages = {
   },
   response_files: {
     kind: "files",
-    files: [{ name: "a.db", content: new Uint8Array(16).fill(7) }, {
-      name: "a.db-wal",
-      content: new Uint8Array(0),
-    }],
+    files: [
+      { name: "a.db", content: new Uint8Array(16).fill(7) },
+      { name: "a.db-wal", content: new Uint8Array(0) },
+    ],
   },
 };
 

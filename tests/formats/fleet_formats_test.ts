@@ -74,11 +74,10 @@ Deno.test("the objects in a fleet's store keep their names and contents", async 
   await store.announce("blog", 1);
   strictEqual(textOf(memory), golden("fleet_store.txt"));
   deepStrictEqual(await store.roster(), ROSTER);
-  deepStrictEqual(await store.recordsFrom("Shop", 0), [{ cluster: "a", epoch: 0 }, {
-    cluster: "b",
-    arrival: ARRIVAL,
-    epoch: 1,
-  }]);
+  deepStrictEqual(await store.recordsFrom("Shop", 0), [
+    { cluster: "a", epoch: 0 },
+    { cluster: "b", arrival: ARRIVAL, epoch: 1 },
+  ]);
   deepStrictEqual(await Array.fromAsync(store.movedNames()), [
     { name: "Shop", epoch: 1, hasIntent: false },
     { name: "blog", epoch: 0, hasIntent: true },

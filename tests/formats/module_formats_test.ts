@@ -76,10 +76,9 @@ Deno.test("the module in contract_2.txt runs", async () => {
   assert.equal(errorOf(() => call("m.secret")).code, "forbidden");
   assert.equal(call("m.secret", null, true), 7);
   const [{ cron, time_zone, due_ms }] = call("timers.list");
-  assert.deepEqual([cron, time_zone, due_ms], [
-    "0 9 1 1 *",
-    "Europe/Berlin",
-    Date.parse("2026-01-01T08:00Z"),
-  ]);
+  assert.deepEqual(
+    [cron, time_zone, due_ms],
+    ["0 9 1 1 *", "Europe/Berlin", Date.parse("2026-01-01T08:00Z")],
+  );
   database.close();
 });

@@ -22,10 +22,10 @@ const PAGES = Uint8Array.of(1, 2, 3);
 /** Each method's fields, and the leader's response. */
 const CALLS: Record<string, readonly [object, unknown]> = {
   nodes: [{}, null],
-  acquire: [{ key: "k", holder: "web1", databases: [{ name: "shop", mayCreate: true }] }, {
-    owner: OWNED.owner,
-    leaseMs: 10_000,
-  }],
+  acquire: [
+    { key: "k", holder: "web1", databases: [{ name: "shop", mayCreate: true }] },
+    { owner: OWNED.owner, leaseMs: 10_000 },
+  ],
   renew: [{ owner: OWNED.owner }, null],
   release: [{ owner: OWNED.owner }, null],
   fence: [OWNED, STATE],
@@ -148,10 +148,12 @@ Deno.test("a malformed mount call is rejected", async () => {
   }
   equal((await exchange("acquire", valid)).status, 400);
   for (
-    const wrong of [null, { ...RECORD, excludes: [1] }, { ...RECORD, named: [null] }, {
-      ...RECORD,
-      database: 1,
-    }]
+    const wrong of [
+      null,
+      { ...RECORD, excludes: [1] },
+      { ...RECORD, named: [null] },
+      { ...RECORD, database: 1 },
+    ]
   ) {
     const body = encodeMessage({ ...directoryRequest("web1"), directory: wrong, timeoutMs: 900 })[0]!;
     equal((await exchange("acquire-directory", body)).status, 400);

@@ -114,9 +114,9 @@ Deno.test("every mark of a journal matches v16/journal_marks.json, and can be re
   );
   for (const mark of ["sqlite", "lockless", "unsure", "stored"] as const) {
     marks.set("app.db-journal", mark);
-    deepEqual([marks.targetOf("app.db-journal"), marks.markIn("app.db-journal", golden[mark]!)], [
-      golden[mark],
-      mark,
-    ]);
+    deepEqual(
+      [marks.targetOf("app.db-journal"), marks.markIn("app.db-journal", golden[mark]!)],
+      [golden[mark], mark],
+    );
   }
 });

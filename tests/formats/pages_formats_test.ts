@@ -62,16 +62,20 @@ const CHECKSUMS = [0x83e5_c6ff, 0xb2aa_7578, 0xe17a_a1f1] as const;
 async function copyThreePages(): Promise<SimDisk> {
   const disk = new SimDisk({ seed: 1 });
   disk.makeDirectory("db");
-  await copyPages(disk, { readAt: (position, into) => void into.fill(position) }, {
-    file: "db/main.db",
-    pageSize: 512,
-    pageCount: 3,
-    keepPageCount: 0,
-    versionOf: (page) => page === 2 ? undefined : { position: page, checksum: CHECKSUMS[page - 1]! },
-    databaseId: 2,
-    index: 9,
-    record: undefined,
-  });
+  await copyPages(
+    disk,
+    { readAt: (position, into) => void into.fill(position) },
+    {
+      file: "db/main.db",
+      pageSize: 512,
+      pageCount: 3,
+      keepPageCount: 0,
+      versionOf: (page) => page === 2 ? undefined : { position: page, checksum: CHECKSUMS[page - 1]! },
+      databaseId: 2,
+      index: 9,
+      record: undefined,
+    },
+  );
   return disk;
 }
 

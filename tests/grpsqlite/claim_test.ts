@@ -21,9 +21,10 @@ for (const version of [1, 2] as const) {
       await reader.run("BEGIN");
       equal(await reader.value("SELECT count(*) FROM t"), expected);
       await pages.execute("INSERT INTO t VALUES ('unseen')");
-      deepStrictEqual(await reader.run("SELECT count(*) FROM t; PRAGMA integrity_check"), [[expected], [
-        "ok",
-      ]]);
+      deepStrictEqual(await reader.run("SELECT count(*) FROM t; PRAGMA integrity_check"), [
+        [expected],
+        ["ok"],
+      ]);
       await reader.run("COMMIT");
       await pages.execute("DELETE FROM t WHERE a = 'unseen'");
     }

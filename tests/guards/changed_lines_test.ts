@@ -10,10 +10,10 @@ Deno.test("addedRanges() lists added lines under a file's new name, and ignores 
     "@@ -20,0 +20,2 @@\n+++ d\n+@@ -1 +1 @@",
     "diff --git core/gone.ts core/gone.ts\n--- core/gone.ts\n+++ /dev/null\n@@ -1 +0,0 @@\n-e",
   ].join("\n");
-  deepStrictEqual([...addedRanges(diff)], [["core/new.ts", [{ first: 3, last: 3 }, {
-    first: 20,
-    last: 21,
-  }]]]);
+  deepStrictEqual(
+    [...addedRanges(diff)],
+    [["core/new.ts", [{ first: 3, last: 3 }, { first: 20, last: 21 }]]],
+  );
 });
 
 Deno.test("a guard is selected if any of its lines changed", () => {

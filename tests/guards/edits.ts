@@ -118,11 +118,10 @@ export function withSwitches(file: string, source: string, all: readonly Edit[])
     const [before, after] = edit.wrap(id);
     // At one position, inner edits close first, and outer edits open first.
     const depth = edit.end - edit.start + id / all.length;
-    return [{ at: edit.start, order: source.length - depth + 1, text: before }, {
-      at: edit.end,
-      order: depth - source.length - 1,
-      text: after,
-    }];
+    return [
+      { at: edit.start, order: source.length - depth + 1, text: before },
+      { at: edit.end, order: depth - source.length - 1, text: after },
+    ];
   }).sort((a, b) => a.at - b.at || a.order - b.order);
   const parts = insertions.map(({ at, text }, i) => source.slice(insertions[i - 1]?.at ?? 0, at) + text);
   // Deno supports this mode, which handles parameter properties, although its types do not list it.

@@ -229,10 +229,13 @@ Deno.test(
   { ignore },
   async () => {
     const { originOf } = await import("../../net/mount/files/request_origin.ts");
-    const pairs = [[0, 0], [0, Deno.pid], [Deno.pid, 0], [Deno.pid, Deno.pid], [
-      Deno.ppid,
-      Deno.pid,
-    ]] as const;
+    const pairs = [
+      [0, 0],
+      [0, Deno.pid],
+      [Deno.pid, 0],
+      [Deno.pid, Deno.pid],
+      [Deno.ppid, Deno.pid],
+    ] as const;
     deepStrictEqual(pairs.map(([pid, thread]) => originOf({ thread }).isProcess(pid)), [
       true,
       true,

@@ -32,10 +32,12 @@ testReleases(
       owner.directory,
       "head -c 3000000 /dev/urandom > large; sqlite3 app.db 'CREATE TABLE t (x)'",
     );
-    const successors = [["b", MOUNT_LAUNCHER], ["a", MOUNT_LAUNCHER], ["b", older], [
-      "a",
-      MOUNT_LAUNCHER,
-    ]] as const;
+    const successors = [
+      ["b", MOUNT_LAUNCHER],
+      ["a", MOUNT_LAUNCHER],
+      ["b", older],
+      ["a", MOUNT_LAUNCHER],
+    ] as const;
     for (const [directory, launcher] of successors) {
       const standby = start(directory, launcher);
       await standby.logged(/Waiting as a standby/);

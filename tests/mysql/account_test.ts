@@ -158,10 +158,7 @@ Deno.test("account hosts, TRIGGER and PASSWORD EXPIRE follow MySQL's rules or fa
       "ALTER USER a@'127.0.0.1' IDENTIFIED BY 'q'",
       "CREATE USER b@'10.0.0.0/8' IDENTIFIED BY 'p'",
     );
-    deepStrictEqual([await accountOf("a", "p"), await accountOf("b", "p")], [
-      undefined,
-      undefined,
-    ]);
+    deepStrictEqual([await accountOf("a", "p"), await accountOf("b", "p")], [undefined, undefined]);
     match(await warningsOf("CREATE USER c@'web.example'"), /No client can log in/);
     strictEqual(await errorOf(admin, "CREATE USER e PASSWORD EXPIRE"), 1235);
 

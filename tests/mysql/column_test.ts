@@ -64,10 +64,11 @@ Deno.test("columns report their database, table and aliases", async () => {
   });
 });
 
-const FLAGS = [["filled", ColumnFlag.notNull], ["key", ColumnFlag.primaryKey], [
-  "counts",
-  ColumnFlag.autoIncrement,
-]] as const;
+const FLAGS = [
+  ["filled", ColumnFlag.notNull],
+  ["key", ColumnFlag.primaryKey],
+  ["counts", ColumnFlag.autoIncrement],
+] as const;
 
 /** Summarizes the flags of each result column. */
 function flagsOf(response: Result): string {

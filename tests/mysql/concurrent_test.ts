@@ -209,10 +209,11 @@ test("a query on a snapshot uses the snapshot's table definitions", "OFF", async
   await a.run("PREPARE named FROM 'SELECT id FROM t WHERE n = 7'");
   const alter = "ALTER TABLE t MODIFY d DATETIME, MODIFY n INT, MODIFY p DECIMAL(9,2)";
   for (
-    const [begin, change] of [["BEGIN", alter], ["BEGIN", "DROP TABLE t"], [
-      "LOCK TABLES t READ",
-      alter,
-    ]] as const
+    const [begin, change] of [
+      ["BEGIN", alter],
+      ["BEGIN", "DROP TABLE t"],
+      ["LOCK TABLES t READ", alter],
+    ] as const
   ) {
     await a.run("DROP VIEW IF EXISTS outer_view, inner_view", "DROP TABLE IF EXISTS t");
     await a.run("CREATE TABLE t (id INT, d DATE, n VARCHAR(5), p DECIMAL(9,4))");

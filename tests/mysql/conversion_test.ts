@@ -90,11 +90,10 @@ Deno.test("local timestamps ignore time_zone after a conversion, and other datab
   await store("adopted", { release: "0.5" });
   await convert();
   await create("later");
-  deepStrictEqual([await read("old"), await read("adopted"), await read("later")], [
-    WRITTEN,
-    SHIFTED,
-    SHIFTED,
-  ]);
+  deepStrictEqual(
+    [await read("old"), await read("adopted"), await read("later")],
+    [WRITTEN, SHIFTED, SHIFTED],
+  );
 
   // The statement's database decides, not the connection's.
   const [inOld, inLater] = [await connect("old"), await connect("later")];

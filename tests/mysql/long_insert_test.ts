@@ -10,19 +10,19 @@ import { withClient } from "./with_server.ts";
 
 /** Each column's type, values that fit, and values that do not. */
 const COLUMNS: readonly (readonly [type: string, valid: readonly string[], invalid: readonly string[]])[] = [
-  ["TINYINT NOT NULL DEFAULT 7 CHECK (c0 <> 13)", ["1", "-128", "+5", "TRUE", "'3'", "2.5"], [
-    "128",
-    "13",
-    "NULL",
-    "'x'",
-  ]],
+  [
+    "TINYINT NOT NULL DEFAULT 7 CHECK (c0 <> 13)",
+    ["1", "-128", "+5", "TRUE", "'3'", "2.5"],
+    ["128", "13", "NULL", "'x'"],
+  ],
   ["BIGINT UNSIGNED", ["9223372036854775807", "0", "0x10"], ["-1", "18446744073709551615"]],
   ["DECIMAL(8,2)", ["4.35", "-0.005", ".5", "'1e2'"], ["1000000", "'1,5'"]],
   ["DOUBLE", ["1e-5", "-2.5E+3", "7"], ["'1x'", "1e", "1 2"]],
-  ["VARCHAR(6)", ["'é''\\''", '"a\\0\\n"', "'),('", "'a' 'b'", "12", "/* ) */ '😀'", "/*!50000 'v' */"], [
-    "'too long'",
-    "0xff",
-  ]],
+  [
+    "VARCHAR(6)",
+    ["'é''\\''", '"a\\0\\n"', "'),('", "'a' 'b'", "12", "/* ) */ '😀'", "/*!50000 'v' */"],
+    ["'too long'", "0xff"],
+  ],
   ["VARBINARY(3)", ["0x00ff", "x''", "_binary 'a\\\\'", "'é'"], ["0x01020304"]],
   ["DATETIME(3)", ["'2026-01-31 03:04:05.0006'", "20260102"], ["'2026-02-30'", "'0000-00-00'"]],
   ["TIMESTAMP NULL", ["'2026-01-02 03:04:05'"], ["'1969-01-01'"]],
@@ -33,10 +33,11 @@ const COLUMNS: readonly (readonly [type: string, valid: readonly string[], inval
   ["ENUM('a', 'b')", ["'B'", "1"], ["'c'"]],
   ["SET('a', 'b')", ["'b,a'", "''"], ["'c'"]],
   ["JSON", [`'{"b":1,"a":[1.50]}'`], ["'{'", "5"]],
-  ["INT, FOREIGN KEY (c15) REFERENCES parent (id)", ["1", "1 + 0", "DEFAULT", ...Array(60).fill("1")], [
-    "2",
-    "99",
-  ]],
+  [
+    "INT, FOREIGN KEY (c15) REFERENCES parent (id)",
+    ["1", "1 + 0", "DEFAULT", ...Array(60).fill("1")],
+    ["2", "99"],
+  ],
 ];
 const SCHEMA = [
   "CREATE TABLE parent (id INT PRIMARY KEY)",

@@ -73,10 +73,10 @@ Deno.test("dates and datetimes match either format, in literals and parameters",
     await client.run("WITH w AS (SELECT * FROM e) SELECT id FROM w WHERE w.day = '2026-01-02 00:00:00'");
     await client.run("UPDATE e SET note = 'x' WHERE day = '2026-01-02 00:00:00'");
     await client.run("DELETE FROM e WHERE at = '2026-01-01'");
-    deepStrictEqual(await client.rows("SELECT id, note FROM e ORDER BY id"), [["2", "x"], [
-      "3",
-      "2026-01-02",
-    ]]);
+    deepStrictEqual(await client.rows("SELECT id, note FROM e ORDER BY id"), [
+      ["2", "x"],
+      ["3", "2026-01-02"],
+    ]);
   });
 });
 

@@ -94,10 +94,10 @@ Deno.test("a BOOLEAN column has no binary flag, with which Connector/J would ret
     for (
       const result of [await client.query("SELECT * FROM t"), await client.execute("SELECT * FROM t", [])]
     ) {
-      deepStrictEqual("columns" in result && result.columns.map(({ length, flags }) => [length, flags]), [[
-        1,
-        0,
-      ], [1, 0]]);
+      deepStrictEqual("columns" in result && result.columns.map(({ length, flags }) => [length, flags]), [
+        [1, 0],
+        [1, 0],
+      ]);
     }
   });
 });

@@ -70,10 +70,10 @@ Deno.test("only a condition on an information_schema column selects another data
     );
     await insert("b", "b");
     deepStrictEqual(await client.rows("SELECT v, at FROM b.t"), [["information_schema", "x"]]);
-    deepStrictEqual(await client.rows("SELECT v, at FROM t"), [["information_schema.tables", "y"], [
-      "b",
-      null,
-    ]]);
+    deepStrictEqual(await client.rows("SELECT v, at FROM t"), [
+      ["information_schema.tables", "y"],
+      ["b", null],
+    ]);
 
     const rowsOf = async (sql: string, value: string) => {
       const response = await (await client.prepare(`SELECT DISTINCT ${sql} = ?`))(value);

@@ -20,9 +20,10 @@ export async function runProgram(client: PacketClient, program: Program): Promis
 export const PEOPLE = "CREATE TABLE p (id INT PRIMARY KEY, area VARCHAR(3), phone VARCHAR(12), " +
   "n INT UNSIGNED, at DATETIME, seen TIMESTAMP NULL, doc JSON)";
 
-const RESET: Program = [["DELETE FROM p"], [
-  "INSERT INTO p (id, area, phone, n) VALUES (1, '212', '555', 4)",
-]];
+const RESET: Program = [
+  ["DELETE FROM p"],
+  ["INSERT INTO p (id, area, phone, n) VALUES (1, '212', '555', 4)"],
+];
 const CONCATENATION: Program = [
   ...RESET,
   ["UPDATE p SET phone = area || phone WHERE area = '2' || '12'"],

@@ -8,10 +8,10 @@ const VALUES = ["indexed_at", "plain_at", "dt", "DATE(dt)", "NULL", NOON];
 const COMPOUND = VALUES.flatMap((left) =>
   VALUES.flatMap((first) =>
     VALUES.flatMap((second) =>
-      ["UNION", "EXCEPT", "INTERSECT"].map((operator) =>
-        `SELECT id FROM $ WHERE ${left} IN (SELECT ${first} FROM $ WHERE id < 3
-          ${operator} SELECT ${second} FROM $ WHERE id > 1) ORDER BY id`
-      )
+      ["UNION", "EXCEPT", "INTERSECT"].map((
+        operator,
+      ) => `SELECT id FROM $ WHERE ${left} IN (SELECT ${first} FROM $ WHERE id < 3
+          ${operator} SELECT ${second} FROM $ WHERE id > 1) ORDER BY id`)
     )
   )
 );
@@ -105,11 +105,10 @@ Deno.test("a TIMESTAMP in the repeated hour matches a subquery that returns it",
     const ids = async (table: string, condition: string): Promise<string> =>
       (await client.rows(`SELECT id FROM $ r WHERE ${condition} ORDER BY id`.replaceAll("$", table))).join();
     for (const [condition, scanned, indexed = scanned] of REPEATED_HOUR) {
-      deepStrictEqual([condition, await ids("scanned", condition), await ids("keyed", condition)], [
-        condition,
-        scanned,
-        indexed,
-      ]);
+      deepStrictEqual(
+        [condition, await ids("scanned", condition), await ids("keyed", condition)],
+        [condition, scanned, indexed],
+      );
     }
     const plan = await client.rows(
       "EXPLAIN QUERY PLAN SELECT id FROM keyed WHERE ts = (SELECT MAX(ts) FROM keyed)",

@@ -127,10 +127,10 @@ Deno.test("Node.cancel() reports that a write in the Raft log cannot be cancelle
     const write = cluster.write(1, "INSERT INTO t (name) VALUES ('a')");
     await cluster.advance(50);
     const seen = await report(cluster, 1);
-    deepStrictEqual([lines(seen), seen.unreachable], [
-      ["write waits_for_majority: INSERT INTO t (name) VALUES (?)"],
-      [2, 3],
-    ]);
+    deepStrictEqual(
+      [lines(seen), seen.unreachable],
+      [["write waits_for_majority: INSERT INTO t (name) VALUES (?)"], [2, 3]],
+    );
     strictEqual(await cluster.finish(cluster.node(1).cancel("main", seen.activities[0]!.id)), "logged");
     cluster.network.partition([1], [2, 3], false);
     await cluster.finish(write);

@@ -24,8 +24,9 @@ async function writePatiently(cluster: NodeCluster, sql: string): Promise<boolea
   return false;
 }
 
-const insert = (rows: number): string =>
-  `WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${rows})
+const insert = (
+  rows: number,
+): string => `WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${rows})
    INSERT INTO t SELECT NULL, zeroblob(900) FROM s`;
 
 for (const [size, firstRows] of [[1, 100], [1, 6_000], [3, 100], [3, 6_000]] as const) {

@@ -25,11 +25,10 @@ Deno.test("a past state reports the time of its own last change, even after a re
   const { shows } = await cluster.finish(node.branch("main", { name: "old", asOf, timeoutMs: 10_000 }));
   const { from, rest } = await cluster.finish(node.diff("main", { ...DIFF, fromAsOf: asOf }));
   await rest.return?.();
-  deepStrictEqual([beforeMs <= shows.wallMs!, shows.wallMs! <= afterMs, from.wallMs], [
-    true,
-    true,
-    shows.wallMs,
-  ]);
+  deepStrictEqual(
+    [beforeMs <= shows.wallMs!, shows.wallMs! <= afterMs, from.wallMs],
+    [true, true, shows.wallMs],
+  );
   await cluster.close();
 });
 

@@ -177,10 +177,13 @@ Deno.test("a write rate quota holds across leader changes, affects only its data
     const rejected = responses.filter(({ status }) => status === "rejected") as PromiseRejectedResult[];
     strictEqual(rejected.length, 3);
     const { code, retry, details } = rejected[0]!.reason as NodeError;
-    deepStrictEqual([code, retry, details.limit], ["rate_limited", "safe", {
-      name: "writes_per_second",
-      value: 2,
-    }]);
+    deepStrictEqual(
+      [code, retry, details.limit],
+      ["rate_limited", "safe", {
+        name: "writes_per_second",
+        value: 2,
+      }],
+    );
     for (let i = 0; i < 5; i++) await run(cluster, "other", fill(1), id);
     await cluster.advance(500);
     await run(cluster, "busy", fill(1), id);

@@ -54,9 +54,11 @@ Deno.test("a spilled write shares a batch, a key, a dry run and a savepoint like
   const options = { access: "write", keepsLock: true, timeoutMs: 1_000 } as const;
   const transaction = await cluster.finish(cluster.node(1).beginTransaction("main", options));
   for (
-    const texts of [["SAVEPOINT s", fill(), "ROLLBACK TO s", fill(1)], [fill(), "UPDATE t SET a = 0"], [
-      fill(1),
-    ]]
+    const texts of [
+      ["SAVEPOINT s", fill(), "ROLLBACK TO s", fill(1)],
+      [fill(), "UPDATE t SET a = 0"],
+      [fill(1)],
+    ]
   ) {
     for (const sql of texts) await cluster.finish(transaction.run({ sql, parameters: [] }, RUN));
     await cluster.finish(transaction.commit(10_000));

@@ -65,11 +65,10 @@ Deno.test("5.2: a follower campaigns after an election timeout, which heartbeats
 Deno.test("5.2: a candidate votes for itself, requests votes, and wins with a majority", () => {
   const bench = new RaftFixture({ membership: FIVE });
   bench.lead();
-  deepStrictEqual([bench.status.role, bench.status.term, bench.node.durableHardState], [
-    "leader",
-    2,
-    { term: 2, vote: 1 },
-  ]);
+  deepStrictEqual(
+    [bench.status.role, bench.status.term, bench.node.durableHardState],
+    ["leader", 2, { term: 2, vote: 1 }],
+  );
 });
 
 Deno.test("5.2: a candidate without a majority retries in a new term", () => {
@@ -123,11 +122,10 @@ Deno.test("5.3: an append is accepted only if the preceding entry matches (figur
   bench.receive(appendFrom(leaderLog, 2, 1, 5, 3));
   bench.sync();
   const [accepted] = bench.sent("append_reply");
-  deepStrictEqual([accepted?.rejected, accepted?.index, termsOf(bench.node.log)], [
-    false,
-    5,
-    [1, 1, 1, 3, 3],
-  ]);
+  deepStrictEqual(
+    [accepted?.rejected, accepted?.index, termsOf(bench.node.log)],
+    [false, 5, [1, 1, 1, 3, 3]],
+  );
 });
 
 Deno.test("5.3: only a conflicting entry truncates the log (figure 2, AppendEntries 3 and 4)", () => {

@@ -84,11 +84,12 @@ for (let seed = from; runs < count; seed++) {
   if (count === Infinity && performance.now() - startMs > minutes * 60_000) break;
   try {
     const own = plan ?? scenarioPlan(seed, scenario);
-    const report = await (values.clone
-      ? simulateClone(seed, onNote)
-      : values.mount
-      ? simulateMounts(seed, onNote, values.files)
-      : (own.clusters === undefined ? simulate : simulateFleet)(seed, onNote, own));
+    const report =
+      await (values.clone
+        ? simulateClone(seed, onNote)
+        : values.mount
+        ? simulateMounts(seed, onNote, values.files)
+        : (own.clusters === undefined ? simulate : simulateFleet)(seed, onNote, own));
     if (values.fleet && "counts" in report) {
       moves += report.counts.arrival ?? 0;
     }

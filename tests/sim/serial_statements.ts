@@ -45,12 +45,12 @@ export function schemaOf({ accounts, hasAutoincrementTags, hasFees }: SerialPlan
   const logging = (table: string): string[] => [
     `CREATE TRIGGER ${table}_log AFTER INSERT ON ${table} BEGIN
       INSERT INTO inserts VALUES ('${table}', NEW.id, NEW.value); END`,
-    ...["INSERT", "UPDATE"].map((event) =>
-      `CREATE TRIGGER ${table}_mark_${event} AFTER ${event} ${
-        event === "UPDATE" ? "OF value" : ""
-      } ON ${table}
-        WHEN NEW.value < 0 BEGIN ${mark("-NEW.value")}; END`
-    ),
+    ...["INSERT", "UPDATE"].map((
+      event,
+    ) => `CREATE TRIGGER ${table}_mark_${event} AFTER ${event} ${
+      event === "UPDATE" ? "OF value" : ""
+    } ON ${table}
+        WHEN NEW.value < 0 BEGIN ${mark("-NEW.value")}; END`),
   ];
   return [
     "CREATE TABLE commits (position INTEGER PRIMARY KEY, label)",
@@ -63,8 +63,8 @@ export function schemaOf({ accounts, hasAutoincrementTags, hasFees }: SerialPlan
     "CREATE TABLE lines (id INTEGER PRIMARY KEY, parent REFERENCES orders ON DELETE CASCADE, value)",
     `CREATE TABLE tags (
       id INTEGER PRIMARY KEY ${
-      hasAutoincrementTags ? "AUTOINCREMENT" : ""
-    }, name UNIQUE, value, uses DEFAULT 1)`,
+        hasAutoincrementTags ? "AUTOINCREMENT" : ""
+      }, name UNIQUE, value, uses DEFAULT 1)`,
     "CREATE TABLE notes (account REFERENCES accounts DEFERRABLE INITIALLY DEFERRED, value)",
     "CREATE VIEW totals AS SELECT account, count(*) AS n FROM lines JOIN orders ON orders.id = parent GROUP BY 1",
     `CREATE TRIGGER audited AFTER UPDATE OF balance ON accounts BEGIN

@@ -121,12 +121,10 @@ export class ArchivingCluster implements AsyncDisposable {
     const unpack = ({ ltx, into }: { ltx: string; into: string }) =>
       Promise.try(() => unpackFile(disk, ltx, into));
     const { length } = this.store.requests;
-    await restoreDatabase({ store: this.store, disk, unpack }, {
-      database,
-      asOf,
-      into: "db",
-      nowMs: this.wallMs,
-    });
+    await restoreDatabase(
+      { store: this.store, disk, unpack },
+      { database, asOf, into: "db", nowMs: this.wallMs },
+    );
     this.store.requests.length = length;
     return readWholeFile(disk, "db") as Uint8Array;
   }

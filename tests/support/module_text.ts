@@ -15,8 +15,8 @@ export function moduleText(procedures: string, reads: readonly string[] = [], ti
     };
     function walraft(name, input, caller) {
       const facts = { contract: ${contract}, procedures: Object.keys(own), ...${
-    JSON.stringify({ reads, timers })
-  } };
+        JSON.stringify({ reads, timers })
+      } };
       if (name === "") return "=" + JSON.stringify(facts);
       try { return "=" + JSON.stringify(own[name](JSON.parse(input), caller && JSON.parse(caller)) ?? null); }
       catch ({ name, message, code, statement, stack }) { return "!" + JSON.stringify({ name, message, code, statement, stack }); }

@@ -39,11 +39,10 @@ async function start() {
       }, name));
   const update = () => archiveOf("shop").update(() => node.store.find("shop"));
   const newCheck = (progress: Partial<CheckProgress> = {}, requestsPerSecond = 10_000) =>
-    new DailyCheck({ ...node.deps, lease, archiveOf, requestsPerSecond }, {
-      count: 0,
-      beganMs: clock.wallMs(),
-      ...progress,
-    });
+    new DailyCheck(
+      { ...node.deps, lease, archiveOf, requestsPerSecond },
+      { count: 0, beganMs: clock.wallMs(), ...progress },
+    );
   const work = async (check = newCheck(), afterMs = 0) => {
     clock.advance(afterMs);
     check.work();
@@ -151,11 +150,10 @@ Deno.test("DailyCheck verifies a changed database once, and an unchanged one in 
   deepStrictEqual(node.events, [{ name: "archive_checked", databases: 1, ms: 0 }]);
   script.take();
   for (let count = 0; count < 30; count++) await work(check, 1_000);
-  deepStrictEqual([script.take(/^get shop.*ltx/).length, script.take().length, check.progress.count], [
-    2,
-    0,
-    31,
-  ]);
+  deepStrictEqual(
+    [script.take(/^get shop.*ltx/).length, script.take().length, check.progress.count],
+    [2, 0, 31],
+  );
 });
 
 Deno.test("DailyCheck resumes after the last database that its predecessor checked", async () => {
@@ -175,10 +173,10 @@ Deno.test("DailyCheck resumes after the last database that its predecessor check
 
 Deno.test("DailyCheck archives a corrupt database again, after every number in use", async () => {
   for (
-    const [name, files] of [[droppedName("shop", 5), "6 9:1-6"], [
-      fileName("shop", fileOf("1:2-7")),
-      "1:2-7 8 9:1-8",
-    ]]
+    const [name, files] of [
+      [droppedName("shop", 5), "6 9:1-6"],
+      [fileName("shop", fileOf("1:2-7")), "1:2-7 8 9:1-8"],
+    ]
   ) {
     const { node, objects, work } = await start();
     objects.set(droppedName("shop", 0));
@@ -198,9 +196,11 @@ Deno.test("DailyCheck skips a database after repeated failures, deletes none of 
     for (const count of [1, 2]) {
       for (let attempt = 1; attempt <= attempts; attempt++) {
         if (code !== "differs") script.fail("compare", code);
-        else {for (let i = 0; i < 2; i++) {
+        else {
+          for (let i = 0; i < 2; i++) {
             script.before("compare", () => node.disk.flipBit("restored", 600, 0));
-          }}
+          }
+        }
         strictEqual(
           (await work(check, attempt <= 2 ? 1_000 : 30_000)).count,
           attempt < attempts ? count - 1 : count,

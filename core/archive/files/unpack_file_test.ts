@@ -43,8 +43,8 @@ Deno.test("unpackSteps() pauses every 128 pages, and writes runs that exceed its
       Object.fromEntries(values.map((value, at) => [at + 1, value])),
     ),
   );
-  deepStrictEqual([[...unpackSteps(disk, "ltx", "db")].length, pageValues(disk.contentOf("db"))], [
-    4,
-    values,
-  ]);
+  deepStrictEqual(
+    [[...unpackSteps(disk, "ltx", "db")].length, pageValues(disk.contentOf("db"))],
+    [4, values],
+  );
 });

@@ -55,9 +55,10 @@ Deno.test("ArchiveMemory keeps only the stored state that applies to this cluste
       [{ url: "other" }, noArchive],
       [{ site: siteOf("original") }, { memberSites: [] }],
       [{ memberSites: [ANONYMOUS] }, { memberSites: [] }],
-      [{ epochs: [{ ...later, last: 7 }, { ...later, first: 7, last: 8 }] }, {
-        epochs: [{ ...later, last: 6 }],
-      }],
+      [
+        { epochs: [{ ...later, last: 7 }, { ...later, first: 7, last: 8 }] },
+        { epochs: [{ ...later, last: 6 }] },
+      ],
       [{ epochs: [{ ...EPOCH, last: 4 }] }, { epochs: [] }],
     ]
   ) deepStrictEqual(memoryOf({ ...RECORD, ...stored }).record, { ...RECORD, ...kept });

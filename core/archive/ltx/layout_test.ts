@@ -59,11 +59,10 @@ Deno.test("LtxWriter indexes every page, across chunks of pages and of the index
   let [at, count] = [6, 0];
   const varint = (): number => bytes[at]! < 128 ? bytes[at++]! : bytes[at++]! - 128 + 128 * varint();
   while (varint() === count + 1 && varint() === 100 + 10 * count && varint() === 10) count++;
-  deepStrictEqual([count, at, bytes.readBigUInt64BE(at)], [
-    chunkCount * perChunk,
-    bytes.length - 24,
-    BigInt(at - 6),
-  ]);
+  deepStrictEqual(
+    [count, at, bytes.readBigUInt64BE(at)],
+    [chunkCount * perChunk, bytes.length - 24, BigInt(at - 6)],
+  );
 });
 
 /** Reads a file with a correct checksum. Each page is a checksummed head and a body for 512 bytes of 7. */

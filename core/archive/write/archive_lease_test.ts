@@ -114,10 +114,10 @@ Deno.test("ArchiveLease records a loss only if this cluster's notes have disappe
   for (const wasEmptied of [false, false, true]) {
     if (wasEmptied) objects.objects.clear();
     const lease = await take();
-    deepStrictEqual([lease.wasEmptied, objects.progress.loss?.wallMs], [
-      wasEmptied,
-      wasEmptied ? node.clock.wallMs() : undefined,
-    ]);
+    deepStrictEqual(
+      [lease.wasEmptied, objects.progress.loss?.wallMs],
+      [wasEmptied, wasEmptied ? node.clock.wallMs() : undefined],
+    );
   }
 });
 
@@ -170,11 +170,11 @@ Deno.test("ArchiveLease ends at a foreign file with a conflict, and at a later o
 
 Deno.test("ArchiveLease.take() inspects 100 databases if the last writer did not release the archive", async () => {
   for (
-    const [isReleased, ownCount, isStopped] of [[false, 99, true], [false, 100, false], [
-      true,
-      0,
-      false,
-    ]] as const
+    const [isReleased, ownCount, isStopped] of [
+      [false, 99, true],
+      [false, 100, false],
+      [true, 0, false],
+    ] as const
   ) {
     const { node, objects, take } = start();
     node.isSiteInUse = false;

@@ -107,11 +107,10 @@ Deno.test("Archiver starts no work after a store failure until it has renewed it
   await tick(999);
   deepStrictEqual([script.take(), archiver.status.waitingCount], [[], 2]);
   await tick(1, 0);
-  deepStrictEqual([objects.files(), objects.files("blog"), archiver.status.problem], [
-    "9:1-1 2",
-    "9:1-1",
-    undefined,
-  ]);
+  deepStrictEqual(
+    [objects.files(), objects.files("blog"), archiver.status.problem],
+    ["9:1-1 2", "9:1-1", undefined],
+  );
   script.fail("put _walraft/");
   await tick(RENEWAL_MS);
   node.write(database, { 2: 8 });
@@ -225,10 +224,10 @@ Deno.test("Archiver replaces deleted files, and reports the loss for one check p
     await tick(0, 0, 0);
     match(archiver.status.flaw!, isEmptied ? /found empty/ : /files of database shop were found missing/);
     deepStrictEqual(eventNames().filter((name) => name === "archive_lost"), ["archive_lost"]);
-    deepStrictEqual([objects.files(), objects.progress.loss?.wallMs], [
-      isEmptied ? "9:1-1" : "2 9:1-2",
-      lostMs,
-    ]);
+    deepStrictEqual(
+      [objects.files(), objects.progress.loss?.wallMs],
+      [isEmptied ? "9:1-1" : "2 9:1-2", lostMs],
+    );
     archiver.stop();
     await tick(0);
     node.clock.stepWall(CHECK_MS - 1);
@@ -243,10 +242,13 @@ Deno.test("Archiver reports an emptied archive once, even if an upload notices i
   objects.objects.clear();
   node.write(database, { 2: 9 });
   await tick(100, 0, 0);
-  deepStrictEqual([node.events.map(({ name, database }) => [name, database]), objects.files()], [[[
-    "archive_lost",
-    undefined,
-  ]], "9:1-1"]);
+  deepStrictEqual(
+    [node.events.map(({ name, database }) => [name, database]), objects.files()],
+    [[[
+      "archive_lost",
+      undefined,
+    ]], "9:1-1"],
+  );
 });
 
 Deno.test("Archiver checks nothing in an empty cluster, and retries a failed note of an unseen drop", async () => {

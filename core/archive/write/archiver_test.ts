@@ -310,10 +310,12 @@ for (const when of ["idle", "busy", "stopped"]) {
 }
 
 for (
-  const [when, prefix] of [["idle", "main/"], ["busy", "main/"], ["idle", "main/0009/"], [
-    "busy",
-    "main/0000/",
-  ]]
+  const [when, prefix] of [
+    ["idle", "main/"],
+    ["busy", "main/"],
+    ["idle", "main/0009/"],
+    ["busy", "main/0000/"],
+  ]
 ) {
   Deno.test(`Archiver reports and repairs the deletion of ${prefix} while the database is ${when}`, async () => {
     await using archiving = await withData(1);

@@ -9,10 +9,10 @@ function start(archivedIndex = 0) {
   const { script, clock } = node;
   const state = { mayBegin: true };
   const deps = { ...node.deps, uploadsMax: 2, requestsPerSecond: 80, mayBegin: () => state.mayBegin };
-  const backlog = new Backlog({ ...deps, write: (name) => script.call(name) }, {
-    index: archivedIndex,
-    nowMs: -5,
-  });
+  const backlog = new Backlog(
+    { ...deps, write: (name) => script.call(name) },
+    { index: archivedIndex, nowMs: -5 },
+  );
   /** Returns the names whose uploads began. */
   const tick = async (afterMs = 100) => {
     clock.advance(afterMs);
@@ -97,23 +97,22 @@ Deno.test("Backlog retries a failed upload from its earlier index, without block
   await idle();
   node.create("b");
   deepStrictEqual([await tick(999), backlog.problem, backlog.archived.index], ["b", "it failed", 0]);
-  deepStrictEqual([await tick(1), backlog.problem, backlog.archived.index, backlog.intervalMs], [
-    "a",
-    undefined,
-    3,
-    100,
-  ]);
+  deepStrictEqual(
+    [await tick(1), backlog.problem, backlog.archived.index, backlog.intervalMs],
+    ["a", undefined, 3, 100],
+  );
 });
 
 Deno.test("Backlog reports its real interval, and whether requests are spare", async () => {
   const { node, state, backlog, tick } = start();
   state.mayBegin = false;
   for (
-    const [count, hasSpare, intervalMs] of [[2, true, 100], [3, false, 100], [8, false, 100], [
-      9,
-      false,
-      200,
-    ]] as const
+    const [count, hasSpare, intervalMs] of [
+      [2, true, 100],
+      [3, false, 100],
+      [8, false, 100],
+      [9, false, 200],
+    ] as const
   ) {
     while (node.lastIndex < count) node.create(`name-${node.lastIndex}`);
     await tick();

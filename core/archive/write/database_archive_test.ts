@@ -76,14 +76,17 @@ Deno.test("DatabaseArchive writes a snapshot, and then the changed pages with th
   script.before("put", () => strictEqual(database.viewCount, 0));
   await change();
   deepStrictEqual(script.take().map((call) => call.slice(0, 14)), ["announce 3", "put shop/0000/"]);
-  deepStrictEqual([objects.header("2"), objects.pagesIn("2"), node.changed.count], [
-    {
-      ...{ ...first, ...origin, first: 2, last: 2, index: 3, timeMs: startMs + 5 },
-      stamp: { ...stamp, hash: 1_003, base: stateIdOf(objects.header("9:1-1")), hasSnapshot: false },
-    },
-    [1, 2],
-    0,
-  ]);
+  deepStrictEqual(
+    [objects.header("2"), objects.pagesIn("2"), node.changed.count],
+    [
+      {
+        ...{ ...first, ...origin, first: 2, last: 2, index: 3, timeMs: startMs + 5 },
+        stamp: { ...stamp, hash: 1_003, base: stateIdOf(objects.header("9:1-1")), hasSnapshot: false },
+      },
+      [1, 2],
+      0,
+    ],
+  );
   strictEqual([...objects.objects.values()].at(-1)?.writtenMs, startMs + 5);
 });
 
@@ -336,10 +339,10 @@ Deno.test("DatabaseArchive merges a window's pages, but not across a clock step 
     }
     strictEqual(objects.files().split(" ").filter((file) => /^1:3/.test(file)).join(), merged);
     if (merged === "") continue;
-    deepStrictEqual([objects.pagesIn(merged), objects.header(merged).stamp?.base], [
-      ALL,
-      stateIdOf(objects.header("2")),
-    ]);
+    deepStrictEqual(
+      [objects.pagesIn(merged), objects.header(merged).stamp?.base],
+      [ALL, stateIdOf(objects.header("2"))],
+    );
   }
 });
 
@@ -381,10 +384,10 @@ Deno.test("DatabaseArchive.noteDrop() follows the newest file, unless that is of
     const note = noteMs === undefined
       ? undefined
       : { version: 1, index: 3, timeMs: startMs + noteMs, last: 2, origin };
-    deepStrictEqual([objects.json(droppedName("shop", 2)), script.take(/announce/)], [
-      note,
-      note ? ["announce 3"] : [],
-    ]);
+    deepStrictEqual(
+      [objects.json(droppedName("shop", 2)), script.take(/announce/)],
+      [note, note ? ["announce 3"] : []],
+    );
   }
   const { objects, archive } = start();
   await archive.noteDrop({ index: 2, timeMs: 0 });

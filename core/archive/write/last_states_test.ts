@@ -22,11 +22,8 @@ Deno.test("LastStates keeps a database open until it is written, has expired or 
     if (found.length === 2) states.tick(30_003);
     return Promise.resolve(void found.push(find()?.id));
   });
-  deepStrictEqual([found, openCounts()], [[databases[1]!.id, undefined, undefined, databases[4]!.id], [
-    0,
-    0,
-    0,
-    0,
-    0,
-  ]]);
+  deepStrictEqual(
+    [found, openCounts()],
+    [[databases[1]!.id, undefined, undefined, databases[4]!.id], [0, 0, 0, 0, 0]],
+  );
 });

@@ -230,10 +230,10 @@ Deno.test("UnarchivedPages learns the smallest size from the log, and reports th
     changed.freed({ name: `${index}`, index, timeMs: 1 });
   }
   changed.archivedThrough(0);
-  deepStrictEqual([changed.drops.size, changed.dropsFrom], [
-    LIMITS.databaseCountMax,
-    LIMITS.databaseCountMax,
-  ]);
+  deepStrictEqual(
+    [changed.drops.size, changed.dropsFrom],
+    [LIMITS.databaseCountMax, LIMITS.databaseCountMax],
+  );
   changed.beginAt(7);
   deepStrictEqual([changed.count, changed.drops.size, changed.dropsFrom], [0, 0, 7]);
 });

@@ -15,8 +15,11 @@ Deno.test("error messages and details are truncated to the limit", () => {
   const long = "x".repeat(1_000_000);
   const short = truncate(long);
   const error = new NodeError("procedure_failed", long, { thrown: { name: long, code: 7, stack: long } });
-  deepStrictEqual([error.message, error.details], [short, {
-    thrown: { name: short, code: 7, stack: short },
-  }]);
+  deepStrictEqual(
+    [error.message, error.details],
+    [short, {
+      thrown: { name: short, code: 7, stack: short },
+    }],
+  );
   ok(toErrorRecord(new Error(long)).message.length <= LIMITS.messageLengthMax);
 });

@@ -76,9 +76,10 @@ Deno.test("pipe: a message that cannot be encoded does not affect later ones", (
 Deno.test("pipe: large messages survive, and their parts are sent without copying", () => {
   const large = new Uint8Array(100_000).map((_, at) => at);
   ok(new PipeEncoder().encode({ large }).some(({ buffer }) => buffer === large.buffer));
-  const messages = [{ large, rows: Array.from({ length: 10_000 }, (_, at) => ({ at: at / 2 })) }, {
-    after: 1,
-  }];
+  const messages = [
+    { large, rows: Array.from({ length: 10_000 }, (_, at) => ({ at: at / 2 })) },
+    { after: 1 },
+  ];
   deepStrictEqual(across(messages, 65_536), messages);
 });
 

@@ -55,8 +55,11 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
   feed.publish(2);
   database.published = 2;
   fails = true;
-  deepStrictEqual([executor.read(database, QUERY, database.published), events], [undefined, [
-    "short_session_failed",
-  ]]);
+  deepStrictEqual(
+    [executor.read(database, QUERY, database.published), events],
+    [undefined, [
+      "short_session_failed",
+    ]],
+  );
   executor.terminate();
 });

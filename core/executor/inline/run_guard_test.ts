@@ -24,12 +24,10 @@ Deno.test("RunGuard does not count one preemption against a statement, but does 
     return Array.from({ length: 200 }, (_, check) => nowMs += preemptedAt.includes(check) ? 20 : 0.002)
       .some((timeMs) => guard.isCancelled(timeMs));
   };
-  deepStrictEqual([isStopped(10), isStopped(100), isStopped(10, 100), isStopped(100)], [
-    false,
-    false,
-    true,
-    false,
-  ]);
+  deepStrictEqual(
+    [isStopped(10), isStopped(100), isStopped(10, 100), isStopped(100)],
+    [false, false, true, false],
+  );
 });
 
 Deno.test("an inline statement never blocks the main thread, regardless of its data and parameters", async () => {

@@ -55,11 +55,14 @@ Deno.test("SqlPool sends a reader the changes since its last job, and the new fi
   const index = bench.change();
   const second = bench.read("b");
   const update = bench.reader(0).reads[1]!.updates[0]!;
-  deepStrictEqual([update.file, [...(update.versions as Float64Array).slice(0, 3)]], [undefined, [
-    index,
-    1,
-    1,
-  ]]);
+  deepStrictEqual(
+    [update.file, [...(update.versions as Float64Array).slice(0, 3)]],
+    [undefined, [
+      index,
+      1,
+      1,
+    ]],
+  );
   bench.reader(0).finish();
   await second;
   bench.store.find("main")!.checkpointed({ index, pageCount: 1 });
@@ -117,11 +120,10 @@ Deno.test("SqlPool does not resend expired queries to a replacement executor", a
   bench.clock.advance(8_000);
   for (let tick = 0; tick < 5; tick++) bench.pool.tick();
   for (const query of [endless!, ...late]) await rejects(query, { code: "timeout" });
-  deepStrictEqual([bench.reader(0).reads.length, bench.pool.supervisor.replacedCount, bench.fatal], [
-    0,
-    1,
-    [],
-  ]);
+  deepStrictEqual(
+    [bench.reader(0).reads.length, bench.pool.supervisor.replacedCount, bench.fatal],
+    [0, 1, []],
+  );
 });
 
 Deno.test("SqlPool dequeues a cancelled query that is waiting, and signals one that is running", async () => {

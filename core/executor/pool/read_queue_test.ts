@@ -24,12 +24,10 @@ function take(queue: ReadQueue<Read>, count = 9, lane: ReadLane = "short", ms = 
 
 Deno.test("ReadQueue serves its flows in turn, and each flow in order", () => {
   const queue = queueOf("a1 a2 a3 b1 b2 c1");
-  deepStrictEqual([take(queue, 2), take(queue, 2), take(queue), queue.length], [
-    "a1 b1",
-    "c1 a2",
-    "b2 a3",
-    0,
-  ]);
+  deepStrictEqual(
+    [take(queue, 2), take(queue, 2), take(queue), queue.length],
+    ["a1 b1", "c1 a2", "b2 a3", 0],
+  );
 });
 
 Deno.test("ReadQueue keeps the turn of a flow that may not run", () => {

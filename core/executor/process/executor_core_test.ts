@@ -273,10 +273,10 @@ Deno.test("results are not held during a query with a shorter time limit (promis
   const { responses, core, updates } = slowExecutor(0);
   const jobs = [job(1, 30_000), job(2, 29_990), job(3, 300), job(4, 30_000)];
   await core.handle({ kind: "read", groupId: 0, jobs, updates });
-  deepStrictEqual(responses.flatMap((each) => each.kind === "read_results" ? [each.jobIds] : []), [[1, 2], [
-    3,
-    4,
-  ]]);
+  deepStrictEqual(responses.flatMap((each) => each.kind === "read_results" ? [each.jobIds] : []), [
+    [1, 2],
+    [3, 4],
+  ]);
 });
 
 Deno.test("a query that times out while waiting behind others is rejected without running (promise 5)", async () => {

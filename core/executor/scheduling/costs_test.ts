@@ -19,11 +19,10 @@ Deno.test("QueryCosts keeps a bounded number of recently used statements", () =>
     costs.record("used", 0.01);
     costs.record(`query ${i}`, 0.01);
   }
-  deepStrictEqual([costs.laneOf("used"), costs.laneOf("query 0"), costs.laneOf("query 1499")], [
-    "short",
-    "unknown",
-    "short",
-  ]);
+  deepStrictEqual(
+    [costs.laneOf("used"), costs.laneOf("query 0"), costs.laneOf("query 1499")],
+    ["short", "unknown", "short"],
+  );
 });
 
 Deno.test("QueryCosts tells long statements apart by their length and both ends", () => {

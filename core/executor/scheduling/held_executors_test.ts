@@ -100,11 +100,10 @@ Deno.test("a database yields only in the lane of a recent query, and to short on
       waiting,
     );
   const [long, short] = [query("a"), query("a", "fast", "short")];
-  deepStrictEqual([yields(long, {}), yields(short, { checkCount: 2 }), yields(short, { isSlow: true })], [
-    true,
-    true,
-    true,
-  ]);
+  deepStrictEqual(
+    [yields(long, {}), yields(short, { checkCount: 2 }), yields(short, { isSlow: true })],
+    [true, true, true],
+  );
   deepStrictEqual(
     [yields(long, { beganMs: 0 }), yields(long, {}, query("b")), yields(long, {}, short), yields(short, {})],
     [false, false, false, false],

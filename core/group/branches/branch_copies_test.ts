@@ -290,10 +290,10 @@ Deno.test("recover abandons a branch if its source has a corrupt log entry befor
   corruptEntry(cluster, index);
   const { disk } = cluster.member(3);
   const remains = await readRemains(disk);
-  deepStrictEqual(remains.plan.databases.map(({ name, state }) => [name, state]), [["main", "cut"], [
-    "test",
-    "lost",
-  ]]);
+  deepStrictEqual(remains.plan.databases.map(({ name, state }) => [name, state]), [
+    ["main", "cut"],
+    ["test", "lost"],
+  ]);
   await recoverData(disk, remains, new SeededRandom(1), cluster.network.clock.wallMs());
   await cluster.boot(3);
   deepStrictEqual((await cluster.finish(cluster.node(3).listDatabases())).map(({ name }) => name), ["main"]);

@@ -74,11 +74,10 @@ Deno.test("Rehearsals sends every input of a statement to the pool, and records 
   const [fields, { signal }] = [result(1, 8), new AbortController()];
   responses.push(() => (clock.advance(5), fields));
   strictEqual(await run(INSERT, { signal }), fields);
-  const [statement, rowids] = [{ sql: INSERT, options: undefined, parameters: [7] }, {
-    first: 1,
-    isExact: false,
-    series: 3,
-  }];
+  const [statement, rowids] = [
+    { sql: INSERT, options: undefined, parameters: [7] },
+    { first: 1, isExact: false, series: 3 },
+  ];
   const rehearsal = { earlier: [], isNewView: false, isWrite: true, counters, rowids, foreignKeys: false };
   const job = { ...statement, ...FORMAT, wallMs: 1_000, rehearsal, isRerun: false };
   deepStrictEqual(jobs, [{
@@ -108,10 +107,10 @@ Deno.test("Rehearsals takes only writes as the base of later statements", async 
   responses.push(result(2, 8), result(0, 0));
   for (const sql of ["DELETE FROM t", "SELECT 1", "SELECT 2"]) await run(sql);
   const counters = { changes: 2, lastInsertRowid: 8, totalChanges: 42 };
-  deepStrictEqual([latest(), rehearsals.hasWritten], [
-    { ...query, earlier: ["DELETE FROM t"], counters },
-    true,
-  ]);
+  deepStrictEqual(
+    [latest(), rehearsals.hasWritten],
+    [{ ...query, earlier: ["DELETE FROM t"], counters }, true],
+  );
 });
 
 Deno.test("Rehearsals tries to run a statement inline first, with its view and signal", async () => {

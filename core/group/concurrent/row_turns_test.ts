@@ -77,10 +77,11 @@ Deno.test("RowTurns ends a wait at its deadline, at a cancellation or at a rollb
   take(d, "13");
   await ended();
   for (
-    const [end, expected] of [[() => clock.advance(100), "b1"], [() => stop.abort(), "c12"], [
-      () => d.close(),
-      "d13",
-    ]] as const
+    const [end, expected] of [
+      [() => clock.advance(100), "b1"],
+      [() => stop.abort(), "c12"],
+      [() => d.close(), "d13"],
+    ] as const
   ) {
     end();
     deepStrictEqual(await ended(), [expected]);
@@ -105,9 +106,8 @@ Deno.test("RowTurns knows which keys were committed after a snapshot", () => {
   take(b, "2");
   a.noteCommit(7);
   for (const turns of [a, b]) turns.close();
-  deepStrictEqual([c.haveChanged(["1"], 6), c.haveChanged(["1"], 7), c.haveChanged(["2"], 0)], [
-    true,
-    false,
-    false,
-  ]);
+  deepStrictEqual(
+    [c.haveChanged(["1"], 6), c.haveChanged(["1"], 7), c.haveChanged(["2"], 0)],
+    [true, false, false],
+  );
 });

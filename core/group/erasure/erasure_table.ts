@@ -55,14 +55,18 @@ export function isClean(row: ErasureRow): row is CleanRow {
 /** Replaces the name's earlier erasure, which the new one includes. Adds nothing if too many are unfinished. */
 export function addErasure(row: Omit<ErasureRow, "isDone">): Statement[] {
   const { name, scope, serial, beganMs, databaseId, index, cleanMs } = row;
-  return [{ sql: CREATE, parameters: [] }, {
-    sql: `DELETE FROM ${TABLE} WHERE database = ? OR scope != ? OR (is_done AND began_ms < ?)`,
-    parameters: [name, scope, beganMs - KEPT_MS],
-  }, {
-    sql: `INSERT INTO ${TABLE} SELECT ?, ?, ?, ?, ?, ?, ?, 0
+  return [
+    { sql: CREATE, parameters: [] },
+    {
+      sql: `DELETE FROM ${TABLE} WHERE database = ? OR scope != ? OR (is_done AND began_ms < ?)`,
+      parameters: [name, scope, beganMs - KEPT_MS],
+    },
+    {
+      sql: `INSERT INTO ${TABLE} SELECT ?, ?, ?, ?, ?, ?, ?, 0
       WHERE (SELECT count(*) FROM ${TABLE} WHERE NOT is_done) < ${LIMITS.erasuresMax}`,
-    parameters: [name, scope, serial, beganMs, databaseId, index, cleanMs],
-  }];
+      parameters: [name, scope, serial, beganMs, databaseId, index, cleanMs],
+    },
+  ];
 }
 
 export function markClean({ name, serial }: ErasureRow, index: LogIndex, wallMs: Milliseconds): Statement {

@@ -16,10 +16,10 @@ Deno.test("FleetStore writes the documented objects once", async () => {
   await shared.announce("MyShop", 13);
   await shared.addLeaderNote("id", 0, NOTE);
   await shared.addLeaderNote("id", 0, { ...NOTE, leader: "y" });
-  deepStrictEqual([await shared.addRoster(rosterOf({})), await shared.addRoster(rosterOf({}))], [
-    true,
-    false,
-  ]);
+  deepStrictEqual(
+    [await shared.addRoster(rosterOf({})), await shared.addRoster(rosterOf({}))],
+    [true, false],
+  );
   deepStrictEqual([...objects.objects].map(([name, { bytes }]) => [name, decodeCheckedJson(bytes)]), [
     ["moves/!my!shop/00000012", { version: 1, ...record }],
     ["claims/!my!shop", { version: 1, cluster: "b" }],

@@ -54,10 +54,13 @@ Deno.test("GroupFleet serves, changes and vouches for nothing before its check",
   deepStrictEqual([fleet.report(), script.take(/leaders/)], [{ store: "memory", checked: null }, []]);
   await tick(250);
   node.log({}, false);
-  deepStrictEqual([node.placements.rejection("shop"), fleet.report().checked], [undefined, {
-    index: 1,
-    hash: 101,
-  }]);
+  deepStrictEqual(
+    [node.placements.rejection("shop"), fleet.report().checked],
+    [undefined, {
+      index: 1,
+      hash: 101,
+    }],
+  );
   strictEqual((await step("survey", {})).clusters.length, 3);
   node.known.isSpare = true;
   node.driver.role = "follower";
@@ -159,9 +162,10 @@ Deno.test("GroupFleet digests the source's round and the target's copy, within t
   deepStrictEqual([await digest("m", 1, 1, 1), node.store.staged()[0]?.viewCount], [hexDigestOf(pages), 0]);
   await rejects(digest("m", 1, 1, 2), { code: "transaction_conflict" });
   const arrived = await step("arrive", { move: "m", name: "blog", epoch: 3, count: 1, chunks: 1 });
-  deepStrictEqual([arrived, await step("archive", { name: "blog" })], [{ state: "here", epoch: 3 }, {
-    done: true,
-  }]);
+  deepStrictEqual(
+    [arrived, await step("archive", { name: "blog" })],
+    [{ state: "here", epoch: 3 }, { done: true }],
+  );
 });
 
 Deno.test("GroupFleet lists unfinished moves until they are closed or idle", async () => {
@@ -173,12 +177,18 @@ Deno.test("GroupFleet lists unfinished moves until they are closed or idle", asy
   node.place({ ...shop("here", 1, "a"), name: "kept" });
   node.place({ ...shop("lost", 1, "a", { arrival: ARRIVAL }), name: "gone" });
   script.take();
-  deepStrictEqual([(await step("unfinished", {})).moves, script.take()], [[
-    { name: "old", state: "unreleased", cluster: "b", epoch: 1 },
-    { name: "shop", state: "sending", cluster: "b" },
-    { name: "blog", state: "receiving", cluster: "b" },
-    { name: "gone", state: "lost", cluster: "b" },
-  ], ["confirmTip"]]);
+  deepStrictEqual(
+    [(await step("unfinished", {})).moves, script.take()],
+    [
+      [
+        { name: "old", state: "unreleased", cluster: "b", epoch: 1 },
+        { name: "shop", state: "sending", cluster: "b" },
+        { name: "blog", state: "receiving", cluster: "b" },
+        { name: "gone", state: "lost", cluster: "b" },
+      ],
+      ["confirmTip"],
+    ],
+  );
   await step("release", { name: "old", epoch: 1 });
   for (const each of [move, "m"]) await step("close", { move: each });
   strictEqual(fleet.unfinished().length, 1);
@@ -286,10 +296,10 @@ Deno.test("fleet_locate waits for a seal, and reconciles a name that this cluste
   deepStrictEqual(await handlers.fleet_step({ step: "unfinished", request: {} }, 9, PEER), {
     moves: fleet.unfinished(),
   });
-  deepStrictEqual([await handlers.fleet_view({}, 9, PEER), await handlers.fleet_report({}, 9, PEER)], [
-    fleet.view(),
-    fleet.report(),
-  ]);
+  deepStrictEqual(
+    [await handlers.fleet_view({}, 9, PEER), await handlers.fleet_report({}, 9, PEER)],
+    [fleet.view(), fleet.report()],
+  );
 });
 
 Deno.test("GroupFleet claims the founder's names again after it loses the leadership", async () => {

@@ -28,12 +28,14 @@ Deno.test("assertMayBegin() admits a seal only by the owner, and an arrival only
 });
 
 Deno.test("assertFollowsRecord() requires the record's owner and epoch, and no earlier epoch", () => {
-  const cases = [["here", 2, "a", 2], ["away", 2, "b", 2], ["here", 2, "b", 2], ["lost", 2, "b", 2], [
-    "here",
-    3,
-    "a",
-    2,
-  ], ["here", 1, "a", 1]] as const;
+  const cases = [
+    ["here", 2, "a", 2],
+    ["away", 2, "b", 2],
+    ["here", 2, "b", 2],
+    ["lost", 2, "b", 2],
+    ["here", 3, "a", 2],
+    ["here", 1, "a", 1],
+  ] as const;
   const results = cases.map(([state, own, cluster, epoch]) =>
     holds(() =>
       assertFollowsRecord("a", shop("sealed", 2, "b"), shop(state, own, cluster), { cluster, epoch })

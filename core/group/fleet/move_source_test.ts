@@ -62,11 +62,14 @@ Deno.test("MoveSource.open() rejects a database or a target that cannot take par
 Deno.test("MoveSource copies every page in chunks of 1 MiB, and then the changed ones", async () => {
   const { node, database, source, move, round, describe } = await start(18, 65_536);
   const { first, ...all } = await round(1);
-  deepStrictEqual([all, describe(first)], [{ pages: 18, chunks: 2, count: 18 }, [
-    range(1, 16),
-    range(1, 16),
-    16,
-  ]]);
+  deepStrictEqual(
+    [all, describe(first)],
+    [{ pages: 18, chunks: 2, count: 18 }, [
+      range(1, 16),
+      range(1, 16),
+      16,
+    ]],
+  );
   node.write(database, { 17: 70, 19: 90 }, 19);
   node.write(database, { 3: 30 });
   deepStrictEqual(describe(await source.read({ move, round: 1, chunk: 1 })), [[17, 18], [17, 18], 18]);
@@ -138,10 +141,10 @@ Deno.test("MoveSource.seal() announces the epoch, waits for the writer, and read
   const sealing = seal(2);
   await pass(node.clock, LIMITS.moveLockMsMax - 1);
   deepStrictEqual(script.take(), ["get moves/shop/00000004", "put moves/shop/00000005.intent"]);
-  deepStrictEqual([node.placements.rejection("shop")?.code, owners.isBusy("shop")], [
-    "database_moving",
-    true,
-  ]);
+  deepStrictEqual(
+    [node.placements.rejection("shop")?.code, owners.isBusy("shop")],
+    ["database_moving", true],
+  );
   node.write(database, { 3: 30 });
   node.fence.isBeingWritten = () => false;
   await pass(node.clock, 1);
@@ -149,10 +152,10 @@ Deno.test("MoveSource.seal() announces the epoch, waits for the writer, and read
   commit();
   const { epoch, first } = await sealing;
   deepStrictEqual([epoch, describe(first)], [5, [[1, 3], [1, 30], 3]]);
-  deepStrictEqual([node.shop, node.placements.sealing.size], [
-    shop("sealed", 5, "b", { arrival: ARRIVAL }),
-    0,
-  ]);
+  deepStrictEqual(
+    [node.shop, node.placements.sealing.size],
+    [shop("sealed", 5, "b", { arrival: ARRIVAL }), 0],
+  );
   strictEqual((await seal(2)).epoch, 5);
 });
 

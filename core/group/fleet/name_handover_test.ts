@@ -35,10 +35,10 @@ Deno.test("handOver() announces and seals an epoch before it names the new owner
       "confirmTip",
       "place",
     ]);
-    deepStrictEqual([node.shop, (await node.shared.record("shop", 1))?.isUnused], [
-      shop("away", 1, "b"),
-      isUnused,
-    ]);
+    deepStrictEqual(
+      [node.shop, (await node.shared.record("shop", 1))?.isUnused],
+      [shop("away", 1, "b"), isUnused],
+    );
   }
   await assertNeedsEveryCall(start, ({ give }) => give());
 });

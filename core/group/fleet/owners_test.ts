@@ -236,10 +236,10 @@ Deno.test("Owners neither claims a name nor ends a move with an incomplete store
 
 Deno.test("Owners.reconcile() gives up a database to a contradicting record only after a repair", async () => {
   for (
-    const [last, outcome] of [["d", "fleet_unavailable"], [
-      { cluster: "d", isRebuilt: true },
-      "done",
-    ]] as const
+    const [last, outcome] of [
+      ["d", "fleet_unavailable"],
+      [{ cluster: "d", isRebuilt: true }, "done"],
+    ] as const
   ) {
     const { node, owners } = await start(["b", last]);
     node.create("shop");

@@ -93,10 +93,10 @@ Deno.test("an emptied cluster leaves, and its names become free", async () => {
   const ownerSeenBy = (cluster: string, name: string) =>
     fleet.rows(cluster, name, COUNT).then(() => cluster, (error) => error.details.cluster ?? error.code);
   deepStrictEqual([await ownerSeenBy("a", "visitor"), await ownerSeenBy("b", "shop")], ["c", "c"]);
-  deepStrictEqual([await ownerSeenBy("a", "gone"), await ownerSeenBy("b", "new")], [
-    "database_not_found",
-    "a",
-  ]);
+  deepStrictEqual(
+    [await ownerSeenBy("a", "gone"), await ownerSeenBy("b", "new")],
+    ["database_not_found", "a"],
+  );
   await fleet.execute("a", "gone", "CREATE TABLE t (a)");
   strictEqual(await ownerSeenBy("c", "gone"), "a");
   await rejects(fleet.move("gone", "a", "b"), /no member named b/);

@@ -241,11 +241,14 @@ Deno.test("RosterChanges.replace() gives a new cluster a new range, and reconcil
   await changes.replace(request, Infinity);
   await changes.replace(request, Infinity);
   deepStrictEqual(script.take(/place|put clusters|reconcile/), ["reconcile true", "place"]);
-  deepStrictEqual([logged()?.change, entry()], [undefined, {
-    ...clusterOf("e"),
-    name: "a",
-    range: FIRST_RANGE,
-  }]);
+  deepStrictEqual(
+    [logged()?.change, entry()],
+    [undefined, {
+      ...clusterOf("e"),
+      name: "a",
+      range: FIRST_RANGE,
+    }],
+  );
 });
 
 Deno.test("RosterChanges.replace() keeps the range and the databases of a recovered cluster", async () => {

@@ -62,11 +62,10 @@ Deno.test("old disks revive neither a database that left nor the older epoch of 
   await fleet.ready("a");
   deepStrictEqual(await outcomes(fleet), ["database_moved", "data_damaged", "ok"]);
   deepStrictEqual(await fleet.finish(fleet.steps("a")("unfinished", {})), {
-    moves: [{ name: "left", state: "unreleased", cluster: "b", epoch: 1 }, {
-      name: "returned",
-      state: "lost",
-      cluster: "b",
-    }],
+    moves: [
+      { name: "left", state: "unreleased", cluster: "b", epoch: 1 },
+      { name: "returned", state: "lost", cluster: "b" },
+    ],
   });
   await fleet.finish(
     fleet.service("a", 2).restore("returned", ReadableStream.from(file), 10_000, undefined, "key"),

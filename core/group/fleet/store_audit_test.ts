@@ -138,9 +138,13 @@ Deno.test("StoreAudit runs one audit at a time, and repeats a scan that failed",
   script.fail("list claims");
   release();
   for (
-    const [ms, calls] of [[0, ["list alarms/", "list claims/"]], [AUDIT_MS - 1, []], [1, [
-      "list alarms/",
-    ]]] as const
+    const [ms, calls] of [
+      [0, ["list alarms/", "list claims/"]],
+      [AUDIT_MS - 1, []],
+      [1, [
+        "list alarms/",
+      ]],
+    ] as const
   ) {
     await pass(clock, ms);
     script.take();

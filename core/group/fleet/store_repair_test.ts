@@ -39,11 +39,14 @@ Deno.test("StoreRepair restores the rosters from the newest one, only in its own
   objects.clear();
   strictEqual((await part.restoreRosters()).length, 3);
   await node.addRosters(rosterOf({ a: "member" }, 3));
-  deepStrictEqual([(await part.restoreRosters()).length, await node.shared.rosterRevisions()], [1, [
-    1,
-    2,
-    3,
-  ]]);
+  deepStrictEqual(
+    [(await part.restoreRosters()).length, await node.shared.rosterRevisions()],
+    [1, [
+      1,
+      2,
+      3,
+    ]],
+  );
   await node.addRosters({ ...rosterOf({}, 5), id: "other" });
   await rejects(part.restoreRosters(), REFUSED);
   objects.clear();
@@ -79,10 +82,11 @@ Deno.test("StoreRepair lists every name after the decisions in progress, and onl
   deepStrictEqual([await watch(names)(), audit.isInDoubt], ["pending", true]);
   release();
   const used = { name: "used", state: "here", epoch: 0, cluster: "a", hasDatabase: false };
-  deepStrictEqual(await names, [{ ...used, name: "blog", hasDatabase: true }, {
-    ...used,
-    ...shop("away", 2, "b"),
-  }, used]);
+  deepStrictEqual(await names, [
+    { ...used, name: "blog", hasDatabase: true },
+    { ...used, ...shop("away", 2, "b") },
+    used,
+  ]);
   strictEqual(owners.needsClaim("new"), true);
   deepStrictEqual(await part.inventory({ repair, after: "shop" }, Infinity), [used]);
   await rejects(part.inventory({ repair, after: "it's" }, Infinity), { code: "bad_request" });

@@ -191,8 +191,7 @@ Deno.test("live results equal ordinary results after random writes", async () =>
   const random = new SeededRandom(7);
   const below = (max: number): number => Math.floor(random.next() * max);
   const writes = [
-    (n: number) =>
-      `WITH RECURSIVE s(i) AS (VALUES (${below(160)}) UNION ALL SELECT i + 1 FROM s LIMIT 40)
+    (n: number) => `WITH RECURSIVE s(i) AS (VALUES (${below(160)}) UNION ALL SELECT i + 1 FROM s LIMIT 40)
        REPLACE INTO a SELECT i, printf('%.*c%d', ${below(3_000)}, 'x', ${n}) FROM s`,
     () => `DELETE FROM a WHERE id % 7 = ${below(7)}`,
     (n: number) => `REPLACE INTO w VALUES (${below(200)}, ${n})`,
@@ -297,8 +296,9 @@ Deno.test("a query that fails, writes or changes without a write ends only its o
 
 Deno.test("a live procedure call depends on its tables, its module and its caller", async () => {
   const cluster = await LiveCluster.open();
-  const list = (prefix: string) =>
-    `list: (_, { user }) => ask("SELECT v FROM a WHERE id = ?", user.id).map(({ v }) => "${prefix}" + v),
+  const list = (
+    prefix: string,
+  ) => `list: (_, { user }) => ask("SELECT v FROM a WHERE id = ?", user.id).map(({ v }) => "${prefix}" + v),
      luck: () => ask("SELECT random()"), add: () => ask("INSERT INTO a VALUES (9, 9)")`;
   await cluster.deploy(list("old "), ["list", "luck"]);
   const [one, two] = ["1", "2"].map((subject) =>
@@ -375,10 +375,10 @@ Deno.test("a subscription survives a snapshot, and ends if its node is cut off o
   const next = await cluster.started("SELECT 1");
   await cluster.finish(cluster.node(1).changeMember(3, { role: "spare" }, 10_000));
   await cluster.until(() => next.error !== undefined, 50);
-  deepStrictEqual([next.error?.code, (await cluster.started("SELECT 1")).error?.code], [
-    "not_leader",
-    "not_leader",
-  ]);
+  deepStrictEqual(
+    [next.error?.code, (await cluster.started("SELECT 1")).error?.code],
+    ["not_leader", "not_leader"],
+  );
   await cluster.close();
 });
 

@@ -11,13 +11,16 @@ const LATER = membershipOf([1, 2, 3], [], [], [4]);
 function start(membership = OLD) {
   const raft = { commitIndex: 10, membership };
   const peers: number[][] = [];
-  const known = new KnownMembers({
-    nodeId: 4,
-    peers: [{ id: 7, raftAddress: "127.0.0.1:7" }],
-    events: { event: () => {} },
-    onMembers: (others) => void peers.push(others.map(({ id }) => id)),
-    raft,
-  }, { setOthers: () => {} });
+  const known = new KnownMembers(
+    {
+      nodeId: 4,
+      peers: [{ id: 7, raftAddress: "127.0.0.1:7" }],
+      events: { event: () => {} },
+      onMembers: (others) => void peers.push(others.map(({ id }) => id)),
+      raft,
+    },
+    { setOthers: () => {} },
+  );
   const accept = (index: number, news: Membership) =>
     known.accept({ index, membership: encodeMembership(news) });
   return { raft, peers, known, accept };

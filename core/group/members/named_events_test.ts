@@ -2,9 +2,11 @@ import { deepStrictEqual } from "node:assert/strict";
 import { namedEvents } from "./named_events.ts";
 
 Deno.test("namedEvents() appends the node name or certificate name, if there is one", () => {
-  const members = [{ id: 1, nameAddress: "east", certificateName: "a" }, { id: 2, certificateName: "b" }, {
-    id: 3,
-  }]
+  const members = [
+    { id: 1, nameAddress: "east", certificateName: "a" },
+    { id: 2, certificateName: "b" },
+    { id: 3 },
+  ]
     .map((member) => ({ raftAddress: "r", httpAddress: "h", ...member }));
   const logged: string[] = [];
   const events = namedEvents(

@@ -16,8 +16,8 @@ export function selectAccess(databases: readonly string[]): Statement {
 
 export function saveAccess(database: string, { path, mode, uid, gid }: FileAccess): Statement[] {
   const sql = `INSERT OR REPLACE INTO ${ACCESS_TABLE} VALUES (?, ?)`;
-  return [{ sql: CREATE, parameters: [] }, {
-    sql,
-    parameters: [database, JSON.stringify({ path, mode, uid, gid })],
-  }];
+  return [
+    { sql: CREATE, parameters: [] },
+    { sql, parameters: [database, JSON.stringify({ path, mode, uid, gid })] },
+  ];
 }

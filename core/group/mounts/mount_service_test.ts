@@ -81,11 +81,10 @@ Deno.test("branches, backups and the archive keep the mark, the journal mode and
     for (const kind of ["branch", "backup", "archive"]) {
       await rejects(cluster.execute("CREATE TABLE u (x)", `${mode}-${kind}`), MARKED);
       const { bytes } = await MountedFile.open(mountsOf(cluster), `${mode}-${kind}`);
-      deepStrictEqual([bytes[18], bytes[19], bytes.subarray(100)], [
-        modeByte,
-        modeByte,
-        file.bytes.subarray(100),
-      ]);
+      deepStrictEqual(
+        [bytes[18], bytes[19], bytes.subarray(100)],
+        [modeByte, modeByte, file.bytes.subarray(100)],
+      );
     }
   }
 });

@@ -16,11 +16,10 @@ Deno.test("Standbys lists a bounded number, until each has not polled for a leas
   standbys.add("web1", { position: 3 }, 1);
   equal(standbys.list(LIMITS.mountLeaseMs).length, LIMITS.mountStandbysMax);
   standbys.add("new", {}, LIMITS.mountLeaseMs + 1);
-  deepStrictEqual(standbys.list(LIMITS.mountLeaseMs + 1), [{ holder: "new", waitedMs: 0 }, {
-    holder: "web1",
-    waitedMs: 1,
-    position: 3,
-  }]);
+  deepStrictEqual(standbys.list(LIMITS.mountLeaseMs + 1), [
+    { holder: "new", waitedMs: 0 },
+    { holder: "web1", waitedMs: 1, position: 3 },
+  ]);
 });
 
 Deno.test("status and the metrics show the standbys, their reports and a reached quota", async () => {

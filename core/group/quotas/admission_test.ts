@@ -105,11 +105,11 @@ Deno.test("an overload spares the settings, and ends after its last rejection", 
 });
 
 Deno.test("only a request that waited for nearly all of its timeout starts an overload", async () => {
-  const cases = [["timeout", 899, false], ["statement_timeout", 1_000, false], [
-    "timeout",
-    900,
-    true,
-  ]] as const;
+  const cases = [
+    ["timeout", 899, false],
+    ["statement_timeout", 1_000, false],
+    ["timeout", 900, true],
+  ] as const;
   for (const [code, waitedMs, expected] of cases) {
     const server = new Server();
     server.send("main");

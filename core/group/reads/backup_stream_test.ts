@@ -48,10 +48,10 @@ Deno.test("BackupStream copies only the unsent chunks, and releases the view wit
     deepStrictEqual([fixture.stream.startCopy(), fixture.stream.startCopy()], [true, true]);
     await idle();
     strictEqual(fixture.closeCount, 1);
-    deepStrictEqual([await fixture.rest(), fixture.script.take().length], [
-      CHUNKS.slice(sent),
-      CHUNKS.length,
-    ]);
+    deepStrictEqual(
+      [await fixture.rest(), fixture.script.take().length],
+      [CHUNKS.slice(sent), CHUNKS.length],
+    );
     await fixture.close();
   }
 });

@@ -68,11 +68,10 @@ Deno.test("without disk space, a long backup fails, and any node returns the cau
   await rejects(cluster.finish(chunks.next()), expected);
   const ask = (name: string, id: string) => cluster.finish(cluster.node(1).backupFailure(name, id));
   strictEqual((await ask("main", id))?.code, "disk_full");
-  deepStrictEqual([await ask("other", id), await ask("main", "2-0"), await ask("main", "9-1")], [
-    null,
-    null,
-    null,
-  ]);
+  deepStrictEqual(
+    [await ask("other", id), await ask("main", "2-0"), await ask("main", "9-1")],
+    [null, null, null],
+  );
   strictEqual(cluster.events.filter(({ name }) => name === "backup_failed").length, 2);
   await cluster.close();
 });

@@ -106,11 +106,11 @@ Deno.test("no file is orphaned by a power failure during a first checkpoint or a
     disk.makeDirectory("db");
     await disk.syncDirectory("");
     disk.crashAtOperation(disk.operationCount + 1 + seed % 20);
-    const failure = await copyPages(disk, { readAt() {} }, {
-      ...copy,
-      versionOf: () => undefined,
-      record: undefined,
-    })
+    const failure = await copyPages(
+      disk,
+      { readAt() {} },
+      { ...copy, versionOf: () => undefined, record: undefined },
+    )
       .then(() => removals[Math.floor(seed / 20) % 2]!(disk)).catch((error) => error);
     ok(failure === undefined || failure instanceof SimCrash, failure);
     disk.crash();

@@ -119,10 +119,10 @@ Deno.test("a call is retried once its code is loaded, without applying anything 
   const others = [1, 2, 3].map(() => cluster.write(2, "INSERT INTO t VALUES (2)", { database: "a" }));
   await cluster.finish(Promise.all([cluster.write(2, "", batch), ...others]));
   strictEqual((await cluster.finish(cluster.write(2, "", batch))).replayed, true);
-  deepStrictEqual(await cluster.rows(2, "SELECT x, count(*) FROM t GROUP BY x", { database: "a" }), [[1, 1], [
-    2,
-    3,
-  ]]);
+  deepStrictEqual(await cluster.rows(2, "SELECT x, count(*) FROM t GROUP BY x", { database: "a" }), [
+    [1, 1],
+    [2, 3],
+  ]);
 
   await deploy("three", 3);
   for (const id of [1, 2]) await cluster.restart(id);
@@ -156,10 +156,10 @@ Deno.test("a canceled call is not retried once its code is loaded", async () => 
   const { writerGate } = cluster.member(1);
   const abort = new AbortController();
   writerGate.hold();
-  const running = transaction.run({ sql: "CALL one.buy()", parameters: [] }, {
-    ...options,
-    signal: abort.signal,
-  });
+  const running = transaction.run(
+    { sql: "CALL one.buy()", parameters: [] },
+    { ...options, signal: abort.signal },
+  );
   await cluster.advance(STEP_MS);
   abort.abort();
   writerGate.release();
@@ -263,9 +263,11 @@ Deno.test("writes keep their order behind a call that waits for its code", async
     write("CALL shop.buy()", "INSERT INTO t VALUES (2)"),
     write("INSERT INTO t VALUES (3)"),
   ]));
-  deepStrictEqual(await cluster.rows(1, "SELECT x FROM t ORDER BY rowid", { database: "a" }), [[1], [2], [
-    3,
-  ]]);
+  deepStrictEqual(await cluster.rows(1, "SELECT x FROM t ORDER BY rowid", { database: "a" }), [
+    [1],
+    [2],
+    [3],
+  ]);
   await cluster.close();
 });
 

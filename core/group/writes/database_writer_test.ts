@@ -35,10 +35,10 @@ Deno.test("DatabaseWriter does not respond before the commit, even to a failed s
 Deno.test("DatabaseWriter reports a statement timeout even without time to confirm what it read", async () => {
   const bench = new Bench();
   for (
-    const [code, responded] of [["statement_timeout", "statement_timeout"], [
-      "constraint_failed",
-      "timeout",
-    ]] as const
+    const [code, responded] of [
+      ["statement_timeout", "statement_timeout"],
+      ["constraint_failed", "timeout"],
+    ] as const
   ) {
     const failed = bench.write("slow");
     await bench.answer({
@@ -194,12 +194,10 @@ Deno.test("DatabaseWriter records queue and run times for successful writes only
     "rejected",
   ]);
   const { writes, queueMs, sqliteMs, executorMs } = bench.commits.totals;
-  deepStrictEqual({ writes, queueMs, sqliteMs, executorMs }, {
-    writes: 2,
-    queueMs: 0 + 7,
-    sqliteMs: 10 + 20,
-    executorMs: 6 + 15,
-  });
+  deepStrictEqual(
+    { writes, queueMs, sqliteMs, executorMs },
+    { writes: 2, queueMs: 0 + 7, sqliteMs: 10 + 20, executorMs: 6 + 15 },
+  );
 });
 
 Deno.test("DatabaseWriter does not time a batch that changed nothing", async () => {

@@ -34,14 +34,18 @@ Deno.test("DeferredTransaction does not report another write's unknown outcome a
     barrier: () => Promise.reject(new NodeError("commit_unknown", "no majority")),
   } as unknown as WritePath;
   const keptResults = budget();
-  const transaction = new DeferredTransaction("main", { access: "deferred" }, {
-    reads,
-    pool,
-    writes,
-    clock: new ManualClock(),
-    concurrent: { isOn: () => false, leave: () => {} } as unknown as ConcurrentDatabases,
-    budgets: { results: keptResults, statements: budget() },
-  });
+  const transaction = new DeferredTransaction(
+    "main",
+    { access: "deferred" },
+    {
+      reads,
+      pool,
+      writes,
+      clock: new ManualClock(),
+      concurrent: { isOn: () => false, leave: () => {} } as unknown as ConcurrentDatabases,
+      budgets: { results: keptResults, statements: budget() },
+    },
+  );
   const run = (needsWriter: boolean) =>
     transaction.run({ sql: "a", parameters: [] }, { ...OPTIONS, needsWriter, timeoutMs: 1_000 });
   await run(false);

@@ -95,12 +95,10 @@ Deno.test("OpenTransaction confirms its starting state on a commit without state
   let hasResponded = false;
   const committed = transaction.commit(1_000).finally(() => (hasResponded = true));
   await settle();
-  deepStrictEqual([hasResponded, bench.stepKinds, bench.isPinned, bench.writer.isIdle], [
-    false,
-    [],
-    false,
-    true,
-  ]);
+  deepStrictEqual(
+    [hasResponded, bench.stepKinds, bench.isPinned, bench.writer.isIdle],
+    [false, [], false, true],
+  );
   bench.commit();
   deepStrictEqual([await committed, bench.confirmedCount], [{ index: 1 }, 1]);
 });

@@ -8,12 +8,10 @@ const timeoutMs = 30_000;
 
 function run(transaction: Transaction, sql: string): unknown {
   const needsWriter = !sql.startsWith("SELECT");
-  return transaction.run({ sql, parameters: [] }, {
-    format: "json",
-    rowShape: "arrays",
-    timeoutMs,
-    needsWriter,
-  });
+  return transaction.run(
+    { sql, parameters: [] },
+    { format: "json", rowShape: "arrays", timeoutMs, needsWriter },
+  );
 }
 
 const TRANSFERS: Readonly<Record<string, (cluster: NodeCluster) => Promise<unknown>>> = {

@@ -110,11 +110,15 @@ function heapCheckFor({ budget, log }: ExecutorSettings): ((nowMs: number) => vo
 
 function scriptsFor({ scriptFile, log, budget, sessionBytesMax = Infinity }: ExecutorSettings): ScriptEngine {
   const events = new ConsoleEvents(...log);
-  return scriptsOf(scriptFile, {
-    onPrinted: (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
-    // The full message may contain values. `ProcedureFailures` logs a summary at the default level.
-    onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }, "debug"),
-  }, { ...budget?.scripts, keptBytesMax: Math.min(sessionBytesMax / 2, LIMITS.procedureKeptBytesMax) });
+  return scriptsOf(
+    scriptFile,
+    {
+      onPrinted: (procedure, printed) => events.event("procedure_printed", { procedure, printed }),
+      // The full message may contain values. `ProcedureFailures` logs a summary at the default level.
+      onFailed: (procedure, error) => events.event("procedure_failed", { procedure, error }, "debug"),
+    },
+    { ...budget?.scripts, keptBytesMax: Math.min(sessionBytesMax / 2, LIMITS.procedureKeptBytesMax) },
+  );
 }
 
 function cpuCounters(sleptMs: CpuCounters["sleptMs"]): CpuCounters {

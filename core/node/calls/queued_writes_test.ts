@@ -188,11 +188,10 @@ Deno.test("QueuedWrites limits the bytes of remembered errors, at the expense of
   for (let i = 0; i <= count; i++) await fail("loud", `k${i}`, "x".repeat(20_000));
   const isKept = async (database: string, key: string) =>
     (await queued.stateOf(database, key, 1)).error !== undefined;
-  deepStrictEqual([
-    await isKept("quiet", "k"),
-    await isKept("loud", "k0"),
-    await isKept("loud", `k${count - 1}`),
-  ], [true, false, true]);
+  deepStrictEqual(
+    [await isKept("quiet", "k"), await isKept("loud", "k0"), await isKept("loud", `k${count - 1}`)],
+    [true, false, true],
+  );
 });
 
 Deno.test("under --memory, QueuedWrites holds fewer bytes, and its error names the option", async () => {

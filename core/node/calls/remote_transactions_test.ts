@@ -12,11 +12,10 @@ const begin = (cluster: NodeCluster, id: number): Promise<Transaction> =>
   cluster.node(id).beginTransaction("main", { access: "deferred", timeoutMs: 5_000 });
 
 const run = (transaction: Transaction, sql: string, signal?: AbortSignal) =>
-  transaction.run({ sql, parameters: [] }, {
-    ...OPTIONS,
-    needsWriter: !/^(?:SELECT|WITH)/.test(sql),
-    signal,
-  });
+  transaction.run(
+    { sql, parameters: [] },
+    { ...OPTIONS, needsWriter: !/^(?:SELECT|WITH)/.test(sql), signal },
+  );
 
 async function withFollower(body: (cluster: NodeCluster) => Promise<void>): Promise<void> {
   const cluster = await NodeCluster.start(3);

@@ -201,12 +201,12 @@ Deno.test("an event stream follows changes, and resumes at Last-Event-ID", () =>
       headers: { ...headers, "last-event-id": first.position },
     });
     const [, id, data] = /id: (.*)\ndata: (.*)\n\n$/.exec(await resumed.text())!;
-    deepStrictEqual([id, JSON.parse(data!).changes.map(({ key }: { key: object }) => key)], [
-      `${index}@${first.history}`,
-      [{
+    deepStrictEqual(
+      [id, JSON.parse(data!).changes.map(({ key }: { key: object }) => key)],
+      [`${index}@${first.history}`, [{
         id: 2,
-      }],
-    ]);
+      }]],
+    );
     const stop = new AbortController();
     const { body } = await get("", { headers, signal: stop.signal });
     await db.execute("DELETE FROM t WHERE id = 1");

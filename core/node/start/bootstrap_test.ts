@@ -259,11 +259,10 @@ Deno.test("the node at the first address chooses the initial membership, in whic
   ok(step.kind === "save" && step.first !== undefined);
   deepEqual(step.first, { ...FIRST, entry: step.first.entry });
   const { voters, members, nextNodeId } = decodeMembership(new TextEncoder().encode(step.first.entry));
-  deepEqual([voters, members.map(({ raftAddress }) => raftAddress), nextNodeId], [[1, 2, 3], [
-    "n0",
-    "n1",
-    "n2",
-  ], 4]);
+  deepEqual(
+    [voters, members.map(({ raftAddress }) => raftAddress), nextNodeId],
+    [[1, 2, 3], ["n0", "n1", "n2"], 4],
+  );
 });
 
 Deno.test("a node that advertises an address other than the listed one is recognized by its birth id", () => {
@@ -307,10 +306,11 @@ Deno.test("nextStep() explains what the bootstrap is waiting for", () => {
     founding.with(2, back),
   );
   deepEqual(stepOf(0, founding.with(2, back)), { kind: "begin", first: FIRST });
-  waitsFor(/most of the initial nodes .* have lost their disks/, 2, [{ ...a, self: back.self }, {
-    ...b,
-    self: back.self,
-  }, founding[2]]);
+  waitsFor(/most of the initial nodes .* have lost their disks/, 2, [
+    { ...a, self: back.self },
+    { ...b, self: back.self },
+    founding[2],
+  ]);
 });
 
 Deno.test("one responding member is enough to join, even if other nodes are unreachable", () => {

@@ -169,10 +169,10 @@ Deno.test("ChangeReader identifies rows by primary key when their rowids change"
   );
   // The row 'a' moves to the rowid of 'b', and 'c' moves without a change.
   const moved = "DELETE FROM t WHERE k < 'c'; INSERT INTO t VALUES ('a', 3); REPLACE INTO t VALUES ('c', 0)";
-  deepStrictEqual(summary(await database.change(moved, { changesMax: 1 })), [["delete", "b"], [
-    "update",
-    "a",
-  ]]);
+  deepStrictEqual(summary(await database.change(moved, { changesMax: 1 })), [
+    ["delete", "b"],
+    ["update", "a"],
+  ]);
   deepStrictEqual(summary(await database.change("UPDATE t SET k = 'A' WHERE k = 'a'", { changesMax: 1 })), [
     ["delete", "a"],
     ["insert", "A"],
@@ -186,12 +186,10 @@ Deno.test("ChangeReader returns the values of SELECT *, not the stored ones", as
      ALTER TABLE t ADD COLUMN d DEFAULT 'default'`,
   );
   const [change, ...others] = await database.change("UPDATE t SET rowid = 6");
-  deepStrictEqual([change?.key, change?.old, change?.new, others], [
-    { _rowid_: 1 },
-    { rowid: 5, 'a "b"': 10, d: "default" },
-    { rowid: 6, 'a "b"': 12, d: "default" },
-    [],
-  ]);
+  deepStrictEqual(
+    [change?.key, change?.old, change?.new, others],
+    [{ _rowid_: 1 }, { rowid: 5, 'a "b"': 10, d: "default" }, { rowid: 6, 'a "b"': 12, d: "default" }, []],
+  );
 });
 
 for (const [encoding, invalid] of [["UTF-8", "ff00fe"], ["UTF-16le", "00d8ffff"]]) {

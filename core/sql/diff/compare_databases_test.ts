@@ -198,11 +198,10 @@ Deno.test("compareDatabases() keeps counting when the response is full, and can 
   const listed = tables[0]!.rows.length;
   ok(listed > 0 && listed < 20, `${listed}`);
   deepStrictEqual(tables.map(({ added, rows }) => [added, rows.length]), [[1_000, listed], [1_000, 0]]);
-  deepStrictEqual(unlisted.map(({ table, from, to }) => [table, from.passed, to.passed]), [["a", 0, listed], [
-    "b",
-    0,
-    0,
-  ]]);
+  deepStrictEqual(unlisted.map(({ table, from, to }) => [table, from.passed, to.passed]), [
+    ["a", 0, listed],
+    ["b", 0, 0],
+  ]);
   let looks = 0;
   const cancel = { isCancelled: () => ++looks > 40 };
   await rejects(new ComparedFiles(made, made, undefined, { cancel }).count(), { code: "cancelled" });

@@ -125,9 +125,10 @@ Deno.test("a commit stores nothing if one result of its journal has changed", as
   const statements = [record("INSERT INTO other VALUES (1)"), record("UPDATE t SET a = a || '!'")];
   database.execute(INSERT);
   throws(() => database.run({ ...batchJob([]), statements }), CONFLICT);
-  deepStrictEqual(await database.rows("SELECT a FROM other UNION ALL SELECT a FROM t"), [["first"], [
-    "second",
-  ]]);
+  deepStrictEqual(await database.rows("SELECT a FROM other UNION ALL SELECT a FROM t"), [
+    ["first"],
+    ["second"],
+  ]);
 });
 
 Deno.test("a rehearsal checks the whole journal on a new view, and otherwise only the writes that it needs", async () => {
@@ -201,9 +202,10 @@ Deno.test("a rehearsal asks for the write lock if a replay could not repeat the 
   ];
   for (const [sql, reason, options] of cases) {
     throws(() => fixture.run(sql, options), needsLock(reason), sql);
-    deepStrictEqual(fixture.rows("SELECT count(*) FROM t, lottery UNION ALL SELECT count(*) FROM search"), [[
-      0,
-    ], [0]]);
+    deepStrictEqual(fixture.rows("SELECT count(*) FROM t, lottery UNION ALL SELECT count(*) FROM search"), [
+      [0],
+      [0],
+    ]);
   }
   throws(
     () => fixture.run("INSERT INTO lottery VALUES (abs(-1)), (abs(-9223372036854775807 - 1))"),
@@ -215,8 +217,10 @@ Deno.test("a rehearsal asks for the write lock if a replay could not repeat the 
 
 Deno.test("a rehearsal asks for the write lock if it changes too many rows or needs too much memory", async () => {
   using fixture = await open("CREATE TABLE keyed (i PRIMARY KEY ON CONFLICT REPLACE, a) WITHOUT ROWID");
-  const insert = (count: number, value = "i") =>
-    `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})
+  const insert = (
+    count: number,
+    value = "i",
+  ) => `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})
       INSERT INTO keyed SELECT i, ${value} FROM n`;
   const counters = { ...FRESH, totalChanges: 5_000 };
   const earlier = [fixture.record(insert(LIMITS.rehearsedRowsMax), { counters })];

@@ -102,11 +102,10 @@ Deno.test("InlineGrowth gives each statement the whole allowance, less what fail
     connection.allocatedBytes += share * GROWTH_BYTES_MAX;
     return growth;
   };
-  deepStrictEqual([grow(1).isExceeded(), grow(1).isExceeded(), grow(1.25).isExceeded()], [
-    false,
-    false,
-    true,
-  ]);
+  deepStrictEqual(
+    [grow(1).isExceeded(), grow(1).isExceeded(), grow(1.25).isExceeded()],
+    [false, false, true],
+  );
   deepStrictEqual([grow(0.75).isExceededAfterFailure(), grow(0.5).isExceeded()], [false, true]);
   strictEqual(grow(0.5).isExceededAfterFailure(), true);
 });

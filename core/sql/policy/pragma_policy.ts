@@ -210,8 +210,8 @@ export function rejectPragma(name: string, argument: string): string | undefined
   if (argument === "" && REPORTING_WITHOUT_ARGUMENT.has(pragma)) return undefined;
   const reason = REASONS.get(pragma) ??
     `it ${
-        REPORTING_WITHOUT_ARGUMENT.has(pragma) ? "" : "is unknown, or "
-      }would change how this node stores or ` +
+      REPORTING_WITHOUT_ARGUMENT.has(pragma) ? "" : "is unknown, or "
+    }would change how this node stores or ` +
       "runs the database, and the change cannot be replicated";
   return `PRAGMA ${pragma}${argument === "" ? "" : " with a value"}: ${reason}`;
 }

@@ -53,14 +53,18 @@ Deno.test("integers are exact in both formats, even beyond 2^53", () => {
 });
 
 Deno.test("a REAL is never encoded as an INTEGER", () => {
-  const cases: [number, string][] = [[3, "3.0"], [-0, "-0.0"], [0.1, "0.1"], [1e21, "1e+21"], [
-    5e-324,
-    "5e-324",
-  ]];
-  cases.push([1e20, "100000000000000000000.0"], [Infinity, '{"real":"Infinity"}'], [
-    -Infinity,
-    '{"real":"-Infinity"}',
-  ]);
+  const cases: [number, string][] = [
+    [3, "3.0"],
+    [-0, "-0.0"],
+    [0.1, "0.1"],
+    [1e21, "1e+21"],
+    [5e-324, "5e-324"],
+  ];
+  cases.push(
+    [1e20, "100000000000000000000.0"],
+    [Infinity, '{"real":"Infinity"}'],
+    [-Infinity, '{"real":"-Infinity"}'],
+  );
   for (const [value, text] of cases) {
     assert.equal(json((writer) => writer.real(value)), text);
     assert.ok(Object.is(msgpack((writer) => writer.real(value)), value), String(value));

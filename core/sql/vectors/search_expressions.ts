@@ -12,10 +12,10 @@ export interface Distance {
 }
 
 export const PARAMETER = /^[?:@$#]/;
-const METRICS = new Map<string | undefined, VectorMetric>([["vector_distance_cos", "cosine"], [
-  "vector_distance_l2",
-  "l2",
-]]);
+const METRICS = new Map<string | undefined, VectorMetric>([
+  ["vector_distance_cos", "cosine"],
+  ["vector_distance_l2", "l2"],
+]);
 
 export function callOf(
   expression: Tokens,

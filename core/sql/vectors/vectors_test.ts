@@ -115,10 +115,11 @@ for (const engine of ENGINE_NAMES) {
       ["SELECT id FROM vector_top_k('it''s l2', '[1,0]', 9)", [], [2, 3, 1]],
       ["SELECT id FROM vector_top_k('part', '[1,0]', 2)", [], [1, 3]],
       ["SELECT id FROM vector_top_k('words', '[1]', 9)", [], ["plus", "minus", "zero"]],
-      ["SELECT ?, id FROM vector_top_k(?, ?, ?) WHERE id <> ?", ["x", "it's l2", blob([1, 0]), 2, 2], [
-        "x",
-        3,
-      ]],
+      [
+        "SELECT ?, id FROM vector_top_k(?, ?, ?) WHERE id <> ?",
+        ["x", "it's l2", blob([1, 0]), 2, 2],
+        ["x", 3],
+      ],
       ["SELECT id FROM vector_top_k(:i, vector32(:v), :k)", { i: "words", v: "[-2]", k: 1 }, ["minus"]],
       ["SELECT vector_top_k.id FROM vector_top_k('near', (SELECT e FROM doc WHERE id = 3), 2)", [], [3, 2]],
       ["SELECT kind FROM vector_top_k('near', '[1,0]', 2) t JOIN doc ON t.rowid = doc.rowid", [], ["a", "b"]],
@@ -127,13 +128,16 @@ for (const engine of ENGINE_NAMES) {
       ["SELECT id FROM doc WHERE rowid IN (SELECT * FROM vector_top_k('near', '[0,1]', 1))", [], [3]],
       ["SELECT id FROM doc WHERE rowid IN (SELECT rowid FROM vector_top_k('near', '[0,1]', 1))", [], [3]],
       ["SELECT * FROM vector_top_k('near', '[0,1]', 1), vector_top_k('words', '[1]', 1) w", [], [3, "plus"]],
-      ["SELECT * FROM vector_top_k('near', '[1,0]', (SELECT id FROM vector_top_k('near', '[1,1]', 1)))", [], [
-        1,
-        2,
-      ]],
-      ["SELECT 'vector_top_k(' /* vector_top_k( */ FROM vector_top_k('near', '[1,0]', 1)", [], [
-        "vector_top_k(",
-      ]],
+      [
+        "SELECT * FROM vector_top_k('near', '[1,0]', (SELECT id FROM vector_top_k('near', '[1,1]', 1)))",
+        [],
+        [1, 2],
+      ],
+      [
+        "SELECT 'vector_top_k(' /* vector_top_k( */ FROM vector_top_k('near', '[1,0]', 1)",
+        [],
+        ["vector_top_k("],
+      ],
     ];
     for (const [sql, parameters, expected] of cases) {
       deepStrictEqual((await database.rows(sql, parameters)).flat(), expected, sql);

@@ -188,13 +188,12 @@ class WaSqliteInstance implements SqliteInstance {
       (_, aLength, a, bLength, b) => compare(aLength!, a!, bLength!, b!),
       "iiiiii",
     );
-    return module.ccall("sqlite3_create_collation", "number", [
+    return module.ccall(
+      "sqlite3_create_collation",
       "number",
-      "string",
-      "number",
-      "number",
-      "number",
-    ], [db, name, UTF8_ENCODING, 0, collate]);
+      ["number", "string", "number", "number", "number"],
+      [db, name, UTF8_ENCODING, 0, collate],
+    );
   }
 
   checkpointTruncate(db: number): number {

@@ -33,8 +33,9 @@ function assertIntact(database: SqlDatabase): void {
 
 for (const engine of ENGINE_NAMES) {
   Deno.test(`ALTER COLUMN converts rows and keeps everything else in the schema (${engine})`, async () => {
-    const table = (column: string): string =>
-      `CREATE TABLE t( -- (a, b\n id INTEGER PRIMARY KEY AUTOINCREMENT, "x,)" DEFAULT ',', ${column} /* c */,
+    const table = (
+      column: string,
+    ): string => `CREATE TABLE t( -- (a, b\n id INTEGER PRIMARY KEY AUTOINCREMENT, "x,)" DEFAULT ',', ${column} /* c */,
         up REFERENCES t, twice AS (a * 2) STORED, CONSTRAINT positive CHECK("t"."a" > 0 AND main.t.'id' > 0))`;
     using database = await open([
       table("a varchar(10, 2) NOT NULL DEFAULT '1' CHECK (a NOT IN ('', ')'))"),

@@ -155,8 +155,8 @@ export class ForeignKeyCheck {
       this.#session.examine(
         `SELECT ${this.#values(table)}, count(*) FROM pragma_foreign_key_check(?1, 'main') AS v
          LEFT JOIN main.${quoted(table)} AS t ON ${
-          this.#hasRowid(table) ? "t.rowid = v.rowid" : "0"
-        } GROUP BY 1`,
+           this.#hasRowid(table) ? "t.rowid = v.rowid" : "0"
+         } GROUP BY 1`,
         [table],
         (row) => add(text(row, 0), Number(row.columnInteger(1))),
       );

@@ -32,10 +32,12 @@ for (const engine of ENGINE_NAMES) {
   Deno.test(`rebuilding a table with foreign keys off keeps the rows that reference it (${engine})`, async () => {
     const database = await openFamily(engine);
     database.batch(rebuild(""), checked);
-    assert.deepEqual(await database.rows("SELECT id, parent_id FROM child"), [[1, 1], [2, 1], [3, 2], [
-      9,
-      99,
-    ]]);
+    assert.deepEqual(await database.rows("SELECT id, parent_id FROM child"), [
+      [1, 1],
+      [2, 1],
+      [3, 2],
+      [9, 99],
+    ]);
     assert.deepEqual(await database.rows('SELECT * FROM "odd ""child"'), [["x", 2], ["y", 98]]);
     // Foreign keys are enforced again for later requests.
     database.execute("DELETE FROM parent WHERE id = 1");

@@ -45,10 +45,10 @@ Deno.test("a retry returns the original response and writes nothing, even in a n
 
 Deno.test("a replayed response uses the retry's format and row shape", async () => {
   const database = await openTable();
-  const statements: [string, (string | bigint)[]][] = [[INSERT, [2n ** 60n]], [
-    "SELECT count(*) AS n FROM t",
-    [],
-  ]];
+  const statements: [string, (string | bigint)[]][] = [
+    [INSERT, [2n ** 60n]],
+    ["SELECT count(*) AS n FROM t", []],
+  ];
   const write = { ...batchJob(statements), idempotencyKey: "k" };
   database.run(write);
   const objects = database.run({ ...write, rowShape: "objects" });

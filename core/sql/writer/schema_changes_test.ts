@@ -60,11 +60,12 @@ Deno.test("a redefinition that the rows or a view contradict changes nothing", a
     "INSERT INTO t VALUES (5, NULL)",
     "CREATE VIEW v AS SELECT b FROM t",
   );
-  const cases = [["(a)", '[["a", "a"]]', /no such column/], ["(a, b NOT NULL)", SAME, /NULL/], [
-    "(a, b, c NOT NULL)",
-    SAME,
-    /NULL/,
-  ], ["(a, b)", '[["a", "missing"]]', /missing/]] as const;
+  const cases = [
+    ["(a)", '[["a", "a"]]', /no such column/],
+    ["(a, b NOT NULL)", SAME, /NULL/],
+    ["(a, b, c NOT NULL)", SAME, /NULL/],
+    ["(a, b)", '[["a", "missing"]]', /missing/],
+  ] as const;
   for (const [definition, sources, message] of cases) {
     throws(() => database.inside({ sql: REDEFINE_TABLE, parameters: ["t", definition, sources] }), message);
     deepEqual(database.inside("SELECT * FROM t, v").rows, [[5, null, null]]);

@@ -118,12 +118,10 @@ Deno.test("a failed page read discards the whole batch, and identifies its reque
       return pageAt(page, index);
     };
     const batch = database.runBatch([job(INSERT), request, job("SELECT 1")]);
-    deepEqual([batch.diedAt, batch.pages, database.writer.isDead, database.writer.hasTransaction], [
-      1,
-      [],
-      true,
-      false,
-    ]);
+    deepEqual(
+      [batch.diedAt, batch.pages, database.writer.isDead, database.writer.hasTransaction],
+      [1, [], true, false],
+    );
     deepEqual(
       batch.results.map((each) => each.ok || [each.error.code, /disk failed/.test(each.error.message)]),
       [false, true, false].map((isCulprit) => ["engine_failed", isCulprit]),

@@ -110,11 +110,10 @@ Deno.test("foreign keys are on; deferred ones are checked at the end of a batch"
   ]);
   assert.equal(codeOf(() => database.execute("INSERT INTO c VALUES (1)")), "constraint_failed");
   const late = errorOf(() => database.batch(["INSERT INTO c VALUES (1)", "SELECT 1"]));
-  assert.deepEqual([late.code, late.details.sqlite_code, late.details.statement_index], [
-    "constraint_failed",
-    787,
-    undefined,
-  ]);
+  assert.deepEqual(
+    [late.code, late.details.sqlite_code, late.details.statement_index],
+    ["constraint_failed", 787, undefined],
+  );
   database.batch(["INSERT INTO c VALUES (1)", "INSERT INTO p VALUES (1)"]);
   assert.deepEqual(await database.rows("SELECT * FROM c"), [[1]]);
 });

@@ -29,13 +29,14 @@ Deno.test("quota parses limits with and without units", () => {
 
 Deno.test("quota rejects an invalid limit and shows the expected format", () => {
   for (
-    const words of [["--size", "much"], ["--size", "0"], ["--size", "5"], ["--writes", "9/m"], [
-      "--share",
-      "101%",
-    ], [
-      "--share",
-      "0%",
-    ]]
+    const words of [
+      ["--size", "much"],
+      ["--size", "0"],
+      ["--size", "5"],
+      ["--writes", "9/m"],
+      ["--share", "101%"],
+      ["--share", "0%"],
+    ]
   ) {
     assert.throws(() => parse(...words), (error: Error) => {
       return error instanceof UsageError && error.message.includes(words[0]!) &&

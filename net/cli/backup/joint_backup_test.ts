@@ -30,10 +30,10 @@ async function backUp(
 
 Deno.test("backUpJointly() starts again if the index has expired, or the archive has replaced it", async () => {
   const describe = await backUp(["view_expired", 7, 12]);
-  deepStrictEqual([describe("a"), describe("b")], [
-    "12 for null, at index 12 with b",
-    "12 for 12, at index 12 with a",
-  ]);
+  deepStrictEqual(
+    [describe("a"), describe("b")],
+    ["12 for null, at index 12 with b", "12 for 12, at index 12 with a"],
+  );
   await rejects(backUp([7, 7, 7, 7, 7]), /Cannot save a, b at one log index/);
 });
 

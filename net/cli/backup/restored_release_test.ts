@@ -9,8 +9,9 @@ import type { StoredRelease } from "../../../core/base/tables/compatibility_tabl
 import { restoreClusterRelease, restoreRelease, savedRelease, saveRelease } from "./restored_release.ts";
 
 const TABLE = 'CREATE TABLE t (at TIMESTAMP NULL,\nCONSTRAINT "walraft mysql 1" CHECK (1))';
-const trigger = (condition: string): string =>
-  `CREATE TRIGGER \`t.at\` AFTER UPDATE ON \`t\` WHEN new.\`at\` IS old.\`at\`${condition}
+const trigger = (
+  condition: string,
+): string => `CREATE TRIGGER \`t.at\` AFTER UPDATE ON \`t\` WHEN new.\`at\` IS old.\`at\`${condition}
     BEGIN UPDATE \`t\` SET \`at\` = CURRENT_TIMESTAMP WHERE rowid = new.rowid; END`;
 
 const CASES: Readonly<

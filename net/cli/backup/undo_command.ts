@@ -59,9 +59,11 @@ async function list(
     output.stdout(
       alignTable(["INDEX", "TIME", "TRANSACTIONS", "ROWS"], rows, [true, false, true], output.columns),
     );
-  } else {output.stderr(
+  } else {
+    output.stderr(
       "No matching changes are in the history. For older ones, use walraft branch --as-of.\n",
-    );}
+    );
+  }
   if (changes.length <= LISTED_MAX && examinedCount === entryCount) return;
   output.stderr(
     `Note: only the largest changes in ${entryCount} log entries are listed; ` +

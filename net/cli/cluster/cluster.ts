@@ -108,9 +108,8 @@ code 0). The nodes also stop if this process dies.`,
 
 function checkNoOverlap(ranges: readonly (readonly [string, number])[], nodes: number): void {
   ranges.forEach(([name, port], index) => {
-    const [otherName, otherPort] = ranges.slice(0, index).find(([, other]) =>
-      Math.abs(other - port) < nodes
-    ) ?? [];
+    const [otherName, otherPort] =
+      ranges.slice(0, index).find(([, other]) => Math.abs(other - port) < nodes) ?? [];
     if (otherName === undefined) return;
     throw new UsageError(
       `Cannot use ${otherName} ${otherPort} with ${name} ${port}: the ports of ${nodes} nodes overlap`,

@@ -266,9 +266,9 @@ function containers(
 ${["serve", ...flags.map(toArgument)].map((word) => `            - ${JSON.stringify(word)}`).join("\n")}
           ports:
 ${
-    [...clients, raft].map(({ name, port }) => `            - { name: ${name}, containerPort: ${port} }`)
-      .join("\n")
-  }
+  [...clients, raft].map(({ name, port }) => `            - { name: ${name}, containerPort: ${port} }`)
+    .join("\n")
+}
           readinessProbe:
             ${probe("/readyz")}
             periodSeconds: 2
@@ -284,10 +284,10 @@ ${
 ${resources(node.memory)}
           volumeMounts:
             - { name: data, mountPath: /data }${
-    secrets.map(({ name, mountPath }) =>
-      `\n            - { name: ${name}, mountPath: ${mountPath}, readOnly: true }`
-    ).join("")
-  }`;
+              secrets.map(({ name, mountPath }) =>
+                `\n            - { name: ${name}, mountPath: ${mountPath}, readOnly: true }`
+              ).join("")
+            }`;
 }
 
 /** With `--memory`, the pod reserves its budget and is limited to it. */

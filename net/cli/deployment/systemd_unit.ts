@@ -80,15 +80,15 @@ StartLimitIntervalSec=0
 [Service]
 User=walraft
 ExecStart=${
-    [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quoteArgument).join(
-      " ",
-    )
-  }
+  [...program, "serve", ...flags.map(({ name, value }) => `--${name}=${value}`)].map(quoteArgument).join(
+    " ",
+  )
+}
 ${
-    hasBucket
-      ? `EnvironmentFile=-${KEYS_FILE}\n`
-      : ""
-  }# The program unpacks itself into this directory on first start.
+  hasBucket
+    ? `EnvironmentFile=-${KEYS_FILE}\n`
+    : ""
+}# The program unpacks itself into this directory on first start.
 CacheDirectory=walraft
 Environment=XDG_CACHE_HOME=%C/walraft
 Restart=on-failure
@@ -98,10 +98,10 @@ Environment=WALRAFT_REMOVED_EXIT_CODE=0
 # A statement that runs out of memory kills only its executor; the node keeps running.
 OOMPolicy=continue
 ${
-    node.memory === undefined
-      ? ""
-      : `MemoryMax=${node.memory}\n`
-  }# The node stops its own executors after their statements finish.
+  node.memory === undefined
+    ? ""
+    : `MemoryMax=${node.memory}\n`
+}# The node stops its own executors after their statements finish.
 KillMode=mixed
 TimeoutStopSec=${stopSeconds(node)}
 LimitNOFILE=65536

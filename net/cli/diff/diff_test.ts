@@ -56,11 +56,14 @@ async function run(words: readonly string[], ...lines: readonly object[]) {
 
 Deno.test("diff prints one line per row, distinguishes types, and escapes control characters", async () => {
   const { code, out, asked } = await run(["shop@37", "test"], DIFFERENT);
-  assert.deepEqual([code, ...asked], [0, "/v1/databases/test/diff", {
-    from: "shop",
-    from_as_of: 37,
-    limit: 20,
-  }]);
+  assert.deepEqual(
+    [code, ...asked],
+    [0, "/v1/databases/test/diff", {
+      from: "shop",
+      from_as_of: 37,
+      limit: 20,
+    }],
+  );
   assert.deepEqual(out.split("\n"), [
     "--- shop  last change at 2026-12-20T09:48:12.004Z, index 37, from the archive",
     "+++ test  index 41",
@@ -112,9 +115,9 @@ Deno.test("diff starts at the database's creation if the time is earlier, and re
     return request.json!.from_as_of === 5 ? answer(DIFFERENT) : Response.json({ error }, { status: 410 });
   };
   const { code, out, err } = await runCommand("diff", "shop@10m", "--url", node.url);
-  assert.deepEqual([code, err], [
-    0,
-    "shop did not exist at that time; the comparison starts at its creation.\n",
-  ]);
+  assert.deepEqual(
+    [code, err],
+    [0, "shop did not exist at that time; the comparison starts at its creation.\n"],
+  );
   assert.match(out, /1,200 added/);
 });

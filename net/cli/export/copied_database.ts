@@ -131,8 +131,9 @@ export class CopiedDatabase implements Disposable {
  * Returns a result column in which text that contains NUL, or starts with U+0001, becomes U+0001 followed by a
  * JSON string.
  */
-const escaped = (name: string): string =>
-  `CASE WHEN typeof(${name}) = 'text' AND (instr(CAST(${name} AS BLOB), x'00') OR unicode(${name}) = 1)
+const escaped = (
+  name: string,
+): string => `CASE WHEN typeof(${name}) = 'text' AND (instr(CAST(${name} AS BLOB), x'00') OR unicode(${name}) = 1)
      THEN char(1) || json_quote(${name} || '') ELSE ${name} END AS ${name}`;
 
 function* unescaped(chunks: Iterable<SqlRowArray[]>): Generator<SqlRowArray[]> {

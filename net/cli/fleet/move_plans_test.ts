@@ -13,10 +13,10 @@ function loadsOf(databases: readonly Weighted[], clusters: string): Map<string, 
 
 Deno.test("spread() gives the heaviest database to the lightest cluster, and leaves those in a target", () => {
   const databases = [...inA([1, 9, 5]), { name: "stays", cluster: "b", weight: 3 }];
-  deepStrictEqual([...spread(databases, new Map([["b", 3], ["c", 0]]))], [["t1", "c"], ["t2", "b"], [
-    "t0",
-    "b",
-  ]]);
+  deepStrictEqual(
+    [...spread(databases, new Map([["b", 3], ["c", 0]]))],
+    [["t1", "c"], ["t2", "b"], ["t0", "b"]],
+  );
   deepStrictEqual([...spread(inA([0, 0]), loadsOf([], "bc")).values()], ["b", "c"]);
 });
 

@@ -106,10 +106,10 @@ function quotaChanges(name: string, source: Side, target: Side): SqlStatement[] 
   if (limits.every((limit) => limit === null)) {
     return [{ sql: "DELETE FROM quotas WHERE database = ?", params: [name] }];
   }
-  return [{ sql: CREATE_QUOTAS }, {
-    sql: "REPLACE INTO quotas VALUES (?, ?, ?, ?)",
-    params: [name, ...limits],
-  }];
+  return [
+    { sql: CREATE_QUOTAS },
+    { sql: "REPLACE INTO quotas VALUES (?, ?, ?, ?)", params: [name, ...limits] },
+  ];
 }
 
 /**

@@ -77,9 +77,10 @@ Deno.test("loading a script keeps the collation from MySQL's CREATE DATABASE", a
     await withScene(async ({ node, load }) => {
       await load("created.sql", `CREATE VIEW "${marker}" AS SELECT 1`);
       await load("seed.sql", "CREATE TABLE t (a)");
-      assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema ORDER BY name"), [{ name: "t" }, {
-        name: marker,
-      }]);
+      assert.deepEqual(node.rows("main", "SELECT name FROM sqlite_schema ORDER BY name"), [
+        { name: "t" },
+        { name: marker },
+      ]);
     });
   }
 });
@@ -348,9 +349,10 @@ Deno.test("load runs a script for a new database locally and uploads the result 
   await withScene(async ({ node, load }) => {
     const out = await load("dump.sql", DUMP);
     assert.match(out, /dump\.sql loaded into main: 9 statements, \d+ pages, /);
-    assert.deepEqual(node.rows("main", "SELECT name FROM parent JOIN child ON parent = parent.id"), [{
-      name: "a;b",
-    }, { name: "c\nd" }]);
+    assert.deepEqual(node.rows("main", "SELECT name FROM parent JOIN child ON parent = parent.id"), [
+      { name: "a;b" },
+      { name: "c\nd" },
+    ]);
     // The command checks for tables twice: at the start, and when the file is ready.
     assert.deepEqual(
       node.requests.slice(0, 4).map(({ method }) => method),

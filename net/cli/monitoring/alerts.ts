@@ -341,8 +341,7 @@ const RULES: readonly Alert[] = [
 
 /** Returns the rules as YAML. Strings are quoted as JSON, which is valid YAML. */
 export function prometheusAlerts(): string {
-  const rules = RULES.map(({ name, when, lasts, severity, summary, whatToDo }) =>
-    `      - alert: ${name}
+  const rules = RULES.map(({ name, when, lasts, severity, summary, whatToDo }) => `      - alert: ${name}
         expr: ${JSON.stringify(when)}
         for: ${lasts}
         labels:
@@ -350,8 +349,7 @@ export function prometheusAlerts(): string {
         annotations:
           summary: ${JSON.stringify(summary)}
           description: ${JSON.stringify(whatToDo)}
-`
-  );
+`);
   return `# Requires a scrape job named "walraft" that targets every node, with a token if the cluster uses them.
 groups:
   - name: walraft

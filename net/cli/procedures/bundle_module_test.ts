@@ -19,11 +19,10 @@ Deno.test("bundleModule() produces a script that runs in a database", async () =
     return JSON.parse(rows![0]![0] as string);
   };
   const { contract, procedures, reads } = call("modules.deploy", { name: "orders", hash, code });
-  assert.deepEqual({ contract, procedures, reads }, {
-    contract: 1,
-    procedures: ["buy", "stock"],
-    reads: ["stock"],
-  });
+  assert.deepEqual(
+    { contract, procedures, reads },
+    { contract: 1, procedures: ["buy", "stock"], reads: ["stock"] },
+  );
   database.execute("INSERT INTO item VALUES (7, 1)");
   assert.deepEqual(call("orders.buy", { item: 7 }), { left: 0 });
   assert.equal(call("orders.stock", { item: 7 }), 0);
@@ -114,10 +113,10 @@ Deno.test("a thrown object that is not an Error shows its fields", async () => {
   ];
   for (const [i, text] of expected.entries()) {
     const { message, details } = errorOf(() => callModule(database, "m.fail", i));
-    assert.deepEqual([message, details.thrown?.code], [
-      `m.fail failed: ${text}`,
-      i === 0 ? "sold_out" : undefined,
-    ]);
+    assert.deepEqual(
+      [message, details.thrown?.code],
+      [`m.fail failed: ${text}`, i === 0 ? "sold_out" : undefined],
+    );
   }
 });
 

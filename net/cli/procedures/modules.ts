@@ -60,14 +60,19 @@ export const MODULES = clientCommand({
       await callModules(db, "remove", { name }, { signal });
       output.stdout(json ? formatJson({ removed: name }) : `removed ${name} from ${database}\n`);
     } else {
-      const module = await callModules<StoredModule & { code: string; map?: string }>(db, "show", { name }, {
-        signal,
-      });
+      const module = await callModules<StoredModule & { code: string; map?: string }>(
+        db,
+        "show",
+        { name },
+        { signal },
+      );
       const { code: source, map: _, ...facts } = module;
       if (json) output.stdout(formatJson({ module: code ? module : facts }));
-      else {output.stdout(
+      else {
+        output.stdout(
           code ? source : await describe(module, output.columns) + redeployNotes(database, [module]),
-        );}
+        );
+      }
     }
     return EXIT.ok;
   },

@@ -125,9 +125,13 @@ Deno.test("migrate skips the undo files of other tools", async () => {
       "--database",
       `d${i}`,
     );
-    deepEqual([out.split("\n")[0], err, node.rows(`d${i}`, TABLES)], [`d${i}: applied 1 migration`, "", [{
-      name: "a",
-    }]], down);
+    deepEqual(
+      [out.split("\n")[0], err, node.rows(`d${i}`, TABLES)],
+      [`d${i}: applied 1 migration`, "", [{
+        name: "a",
+      }]],
+      down,
+    );
   }
 });
 

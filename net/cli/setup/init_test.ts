@@ -67,10 +67,13 @@ Deno.test("init adds a node with the first node's shared options and files, and 
   const after = files.snapshot();
   for (const path in before) if (!path.endsWith(".json")) equal(after[path], before[path], path);
   const first = files.json("prod/node-1/walraft.json");
-  deepEqual([first.bootstrap, first.slow, first.join], [undefined, "2s", [
-    "127.0.0.1:7001",
-    "127.0.0.2:7001",
-  ]]);
+  deepEqual(
+    [first.bootstrap, first.slow, first.join],
+    [undefined, "2s", [
+      "127.0.0.1:7001",
+      "127.0.0.2:7001",
+    ]],
+  );
   const second = files.json("prod/node-2/walraft.json");
   deepEqual([second.http, second.listen], ["127.0.0.2:4001", ["mysql=127.0.0.2:3306"]]);
   deepEqual([second.weight, second.readers, second["slow-ms"]], [undefined, 3, 5_000]);

@@ -23,10 +23,10 @@ const list =
     const format = (rows: readonly SqlRowArray[]): string =>
       rows.map(([text]) => column === "sql" ? `${text};\n` : `${visible(String(text))}\n`).join("");
     if (!session.awaitsWrites) return results.write(format(await session.inspect(query, signal)));
-    await session.runner.run({
-      ...toScriptStatement(query),
-      show: ({ rows }) => destination.write(format(rows)),
-    }, { signal });
+    await session.runner.run(
+      { ...toScriptStatement(query), show: ({ rows }) => destination.write(format(rows)) },
+      { signal },
+    );
     results.endResult(true);
   };
 

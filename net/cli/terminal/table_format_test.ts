@@ -7,11 +7,11 @@ import { visible } from "../../common/visible_text.ts";
 import { alignTable } from "./table_format.ts";
 
 const NAMES = ["id", "name", "data"];
-const ROWS: SqlValue[][] = [[1n, "a", null], [10_000_000_000_000_000n, "日本", new Uint8Array([0, 255])], [
-  null,
-  'x,"y"\n',
-  1.5,
-]];
+const ROWS: SqlValue[][] = [
+  [1n, "a", null],
+  [10_000_000_000_000_000n, "日本", new Uint8Array([0, 255])],
+  [null, 'x,"y"\n', 1.5],
+];
 
 function format(mode: ResultStyle["mode"], options: Partial<ResultStyle> = {}, rows = ROWS): string {
   return formatRows(NAMES, rows, { mode, headers: true, columns: undefined, ...options });

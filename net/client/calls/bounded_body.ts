@@ -71,38 +71,41 @@ export function downloadStream(
   };
   let fail: (error: unknown) => void = () => {};
   const abort = () => fail(downloadError("cancelled", "the request was aborted", options.signal?.reason));
-  return new ReadableStream<Uint8Array>({
-    start(controller) {
-      fail = (error) => {
-        if (ended) return;
-        controller.error(error);
-        end(error);
-      };
-      if (options.signal?.aborted) abort();
-      else stopListening = onAbort(options.signal, abort);
+  return new ReadableStream<Uint8Array>(
+    {
+      start(controller) {
+        fail = (error) => {
+          if (ended) return;
+          controller.error(error);
+          end(error);
+        };
+        if (options.signal?.aborted) abort();
+        else stopListening = onAbort(options.signal, abort);
+      },
+      async pull(controller) {
+        try {
+          response ??= await open(opening.signal);
+          reader ??= response.body?.getReader() as typeof reader;
+          if (ended) return void reader?.cancel().catch(() => {});
+          const stop = options.startTimer(
+            options.idleMs,
+            () => fail(downloadError("timeout", `no data arrived for ${options.idleMs} ms`, undefined)),
+          );
+          const part = await reader?.read().finally(stop);
+          if (ended) return;
+          if (part !== undefined && !part.done) return controller.enqueue(part.value);
+          controller.close();
+          end();
+        } catch (error) {
+          if (ended || isWalraftError(error)) return fail(error);
+          const known = response && await options.explain?.(response, opening.signal);
+          fail(known ?? downloadError("network_error", "the connection was lost", error));
+        }
+      },
+      cancel: end,
     },
-    async pull(controller) {
-      try {
-        response ??= await open(opening.signal);
-        reader ??= response.body?.getReader() as typeof reader;
-        if (ended) return void reader?.cancel().catch(() => {});
-        const stop = options.startTimer(
-          options.idleMs,
-          () => fail(downloadError("timeout", `no data arrived for ${options.idleMs} ms`, undefined)),
-        );
-        const part = await reader?.read().finally(stop);
-        if (ended) return;
-        if (part !== undefined && !part.done) return controller.enqueue(part.value);
-        controller.close();
-        end();
-      } catch (error) {
-        if (ended || isWalraftError(error)) return fail(error);
-        const known = response && await options.explain?.(response, opening.signal);
-        fail(known ?? downloadError("network_error", "the connection was lost", error));
-      }
-    },
-    cancel: end,
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 function downloadError(

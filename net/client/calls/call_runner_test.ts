@@ -127,10 +127,12 @@ Deno.test("a write that another cluster has run is reported, and is not sent aga
 
 Deno.test("a rejected token is replaced only by a new one, and only if the request can be sent again", async () => {
   for (
-    const [repeat, next] of [["never", "new"], ["if_unsent", "new"], ["always", "old"], [
-      "always",
-      null,
-    ]] as const
+    const [repeat, next] of [
+      ["never", "new"],
+      ["if_unsent", "new"],
+      ["always", "old"],
+      ["always", null],
+    ] as const
   ) {
     const { runner, hosts } = open([failure("unauthorized")], {
       token: ({ refresh }) => refresh ? next : "old",
@@ -249,11 +251,12 @@ Deno.test("a rejected long timeout is lowered, unless an earlier attempt may hav
 });
 
 Deno.test("a transaction notices an awaited write only to its own database, while it may hold the lock", async () => {
-  const cases = [["shop", true, true], ["sho", true, true], ["shop", false, true], [
-    "shop",
-    true,
-    false,
-  ]] as const;
+  const cases = [
+    ["shop", true, true],
+    ["sho", true, true],
+    ["shop", false, true],
+    ["shop", true, false],
+  ] as const;
   for (const [at, [name, isSuspect, isWrite]] of cases.entries()) {
     const watch = { path: `/v1/databases/${name}`, isSuspect: () => isSuspect, hasAwaitedWrite: false };
     await watchWrites(watch, async () => await open([]).runner.run({ ...WRITE, isWrite }));

@@ -64,11 +64,12 @@ Deno.test("a token that may not list the nodes fails over among the given URLs, 
 });
 
 Deno.test("the client does not try to list the nodes with an identity provider's token", async () => {
-  const cases = [["ES256", undefined, 0], ["EdDSA", "board", 0], ["EdDSA", "walraft", 1], [
-    "EdDSA",
-    undefined,
-    1,
-  ]] as const;
+  const cases = [
+    ["ES256", undefined, 0],
+    ["EdDSA", "board", 0],
+    ["EdDSA", "walraft", 1],
+    ["EdDSA", undefined, 1],
+  ] as const;
   for (const [algorithm, aud, requests] of cases) {
     await using node = new ScriptedNode();
     node.script = () => answer(WRITTEN);

@@ -140,11 +140,10 @@ test("commit_unknown is not retried without an idempotency key", async (s) => {
   const client = s.client({ discover: false, idempotencyKeys: false }, [a.url]);
   await assert.rejects(client.database("main").execute("DELETE FROM t"), (error) => {
     assert.ok(isWalraftError(error, "commit_unknown"));
-    assert.deepEqual([error.mayHaveCommitted, error.retry, error.idempotencyKey], [
-      true,
-      "with_key",
-      undefined,
-    ]);
+    assert.deepEqual(
+      [error.mayHaveCommitted, error.retry, error.idempotencyKey],
+      [true, "with_key", undefined],
+    );
     return true;
   });
   assert.equal(a.requests.length, 1);
@@ -195,11 +194,10 @@ test("mayHaveCommitted reflects the first attempt even if the last one was rejec
   const client = s.client({ discover: false, attemptsMax: 3 }, [a.url]);
   await assert.rejects(client.database("main").execute("DELETE FROM t"), (error) => {
     assert.ok(isWalraftError(error, "no_leader"));
-    assert.deepEqual([error.mayHaveCommitted, error.retry, error.idempotencyKey], [
-      true,
-      "with_key",
-      "key-1",
-    ]);
+    assert.deepEqual(
+      [error.mayHaveCommitted, error.retry, error.idempotencyKey],
+      [true, "with_key", "key-1"],
+    );
     assert.match(error.message, /after 3 attempts/);
     return true;
   });

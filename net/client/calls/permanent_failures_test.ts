@@ -55,12 +55,10 @@ Deno.test("an invalid token fails immediately, and is not quoted", async () => {
   await using node = new ScriptedNode();
   const { db, pauses } = open([node.url], { token: "secret\nsecret" });
   const error = await db.execute("DELETE FROM t").catch((error) => error) as WalraftError;
-  assert.deepEqual([error.code, error.retry, error.mayHaveCommitted, pauses], [
-    "invalid_argument",
-    "never",
-    false,
-    [],
-  ]);
+  assert.deepEqual(
+    [error.code, error.retry, error.mayHaveCommitted, pauses],
+    ["invalid_argument", "never", false, []],
+  );
   assert.doesNotMatch(Deno.inspect(error), /secret/);
 });
 

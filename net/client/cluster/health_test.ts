@@ -142,11 +142,10 @@ Deno.test("status reports a node that lags by few entries but many bytes", async
   const { trouble, cluster: info } = await cluster.finish(
     connect(url, { fetch: fetchOf(cluster, []) }).health(),
   );
-  deepStrictEqual([trouble, info.members.map(({ lagBytes }) => Math.round(lagBytes! / 1e6))], [[], [
-    0,
-    0,
-    1,
-  ]]);
+  deepStrictEqual(
+    [trouble, info.members.map(({ lagBytes }) => Math.round(lagBytes! / 1e6))],
+    [[], [0, 0, 1]],
+  );
   const members = info.members.map((member) => ({ ...member, lagBytes: 100 * member.lagBytes! }));
   match(findTrouble({ ...info, members }, new Map(), url)[0]!.text, /^node 3 .* is lagging/);
 });

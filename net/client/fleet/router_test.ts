@@ -230,9 +230,10 @@ Deno.test("the token goes only to listed clusters, and never from https to http"
     const response = await send();
     if (response.status !== 421) return response;
     const { error } = await response.json();
-    return Response.json({ error: { ...error, cluster, location: "http://127.0.0.1:8999" } }, {
-      status: 421,
-    });
+    return Response.json(
+      { error: { ...error, cluster, location: "http://127.0.0.1:8999" } },
+      { status: 421 },
+    );
   };
   const query = (url: string) =>
     fleet.finish(new Client(url, {}, fixture.runtime).database("shop").query(COUNT));

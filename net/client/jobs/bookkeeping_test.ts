@@ -43,11 +43,10 @@ Deno.test("a worker keeps its job while a transaction blocks the renewal, but a 
     await tx.commit();
     assert.deepEqual(await rival, []);
     await pass(fixture, 2_000);
-    assert.deepEqual([runs[0]!.signal.aborted, (await take("slow")).length, (await take("crashed")).length], [
-      false,
-      0,
-      1,
-    ]);
+    assert.deepEqual(
+      [runs[0]!.signal.aborted, (await take("slow")).length, (await take("crashed")).length],
+      [false, 0, 1],
+    );
     await stop();
   }));
 

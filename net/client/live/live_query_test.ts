@@ -93,10 +93,10 @@ Deno.test("only the subscriptions beyond the limit of a stream fail", () =>
     const length = LIMITS.subscriptionsPerStreamMax + 1;
     const all = Array.from({ length }, () => db.live(TASKS).next().then(() => "ok", (error) => error.code));
     const outcomes = await Promise.all(all);
-    assert.deepEqual([outcomes.lastIndexOf("ok"), outcomes.indexOf("invalid_argument")], [
-      length - 2,
-      length - 1,
-    ]);
+    assert.deepEqual(
+      [outcomes.lastIndexOf("ok"), outcomes.indexOf("invalid_argument")],
+      [length - 2, length - 1],
+    );
     db.close();
   }));
 

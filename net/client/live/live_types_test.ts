@@ -4,21 +4,24 @@ import { z } from "zod";
 import { type Database, type ModuleCalls, sql } from "../mod.ts";
 import { currentUser, local, procedures, reads, withInput } from "../procedures/mod.ts";
 
-const board = procedures({
-  add: (db, input: { title: string }) => db.run(sql`INSERT INTO task VALUES (${input.title})`).changes,
-  rename: withInput(z.string(), (db, title) => db.run(sql`UPDATE task SET title = ${title}`).changes),
-  ...reads({
-    has: withInput(
-      z.string(),
-      (db, title) => db.all(sql`SELECT 1 FROM task WHERE title = ${title}`).length > 0,
-    ),
-    me: (db) => currentUser(db)?.id ?? "",
-    list(db, input: { prefix: string }) {
-      return db.all<{ title: string }>(sql`SELECT title FROM task WHERE title LIKE ${input.prefix} || '%'`);
-    },
-    watch: (db) => db.all("SELECT * FROM task").length,
-  }),
-}, { migrations: ["CREATE TABLE task (title TEXT)"] });
+const board = procedures(
+  {
+    add: (db, input: { title: string }) => db.run(sql`INSERT INTO task VALUES (${input.title})`).changes,
+    rename: withInput(z.string(), (db, title) => db.run(sql`UPDATE task SET title = ${title}`).changes),
+    ...reads({
+      has: withInput(
+        z.string(),
+        (db, title) => db.all(sql`SELECT 1 FROM task WHERE title = ${title}`).length > 0,
+      ),
+      me: (db) => currentUser(db)?.id ?? "",
+      list(db, input: { prefix: string }) {
+        return db.all<{ title: string }>(sql`SELECT title FROM task WHERE title LIKE ${input.prefix} || '%'`);
+      },
+      watch: (db) => db.all("SELECT * FROM task").length,
+    }),
+  },
+  { migrations: ["CREATE TABLE task (title TEXT)"] },
+);
 
 /** This function is only type-checked, never called. */
 export async function usesOfLiveQueries(db: Database): Promise<ModuleCalls<typeof board>> {

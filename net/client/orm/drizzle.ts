@@ -150,7 +150,8 @@ function withInvalidate(cache: NonNullable<Config<NoSchema>["cache"]>): WalraftD
     deleteProperty: (_, name) => Reflect.deleteProperty(ownerOf(name), name),
     defineProperty: (_, name, descriptor) => Reflect.defineProperty(ownerOf(name), name, descriptor),
     getOwnPropertyDescriptor: (_, name) => Reflect.getOwnPropertyDescriptor(ownerOf(name), name),
-    ownKeys:
-      () => [...new Set([cache, ...Object.isExtensible(cache) ? [added] : []].flatMap(Reflect.ownKeys))],
+    ownKeys: () => [
+      ...new Set([cache, ...Object.isExtensible(cache) ? [added] : []].flatMap(Reflect.ownKeys)),
+    ],
   }) as never;
 }

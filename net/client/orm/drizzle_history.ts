@@ -194,8 +194,7 @@ function historyV0(
     isPending,
     rowOf: ({ hash, folderMillis }) =>
       rows.find((row) => row.hash === hash) ?? rows.find((row) => row.created_at === folderMillis),
-    record: ({ hash, folderMillis: ms }) =>
-      sql`INSERT INTO ${table} (hash, created_at)
+    record: ({ hash, folderMillis: ms }) => sql`INSERT INTO ${table} (hash, created_at)
         SELECT iif(count(*) = 0, ${hash}, NULL), ${ms} FROM ${table} WHERE created_at = ${ms} AND hash = ${hash}`,
   };
 }
@@ -241,8 +240,7 @@ function historyV1(folder: DrizzleFolder, rows: readonly Row[]): Rules {
     (id INTEGER PRIMARY KEY, hash text NOT NULL, created_at numeric, name text, applied_at TEXT)`,
     isPending: (migration) => rowOf(migration) === undefined,
     rowOf,
-    record: ({ hash, folderMillis, name }) =>
-      sql`INSERT INTO ${table} (hash, created_at, name, applied_at)
+    record: ({ hash, folderMillis, name }) => sql`INSERT INTO ${table} (hash, created_at, name, applied_at)
         SELECT iif(count(*) = 0, ${hash}, NULL), ${folderMillis}, ${name!}, ${new Date().toISOString()}
         FROM ${table} WHERE name = ${name!}`,
   };

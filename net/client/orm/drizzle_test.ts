@@ -134,9 +134,12 @@ test("migrates once and atomically, and keeps child rows in a late rebuild", 1, 
 
 test("rejects mistaken transaction options", 1, async (orm) => {
   for (
-    const config of [{ reruns: true }, { rerun: "false" }, { behavior: "defered" }, {
-      accessMode: "read only",
-    }]
+    const config of [
+      { reruns: true },
+      { rerun: "false" },
+      { behavior: "defered" },
+      { accessMode: "read only" },
+    ]
   ) {
     await assert.rejects(orm.transaction(() => assert.fail(), config as never), { code: "invalid_argument" });
   }

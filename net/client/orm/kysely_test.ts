@@ -235,10 +235,13 @@ test("streams a read, and fetches a write's result or an older node's whole", 1,
       return runtime.fetch(url.replace("stream", route), init);
     };
     const db = connect("http://127.0.0.1:8001", { database: "main", discover: false, fetch });
-    assert.deepEqual([
-      await read(new Kysely({ dialect: new WalraftDialect(db) })),
-      routes.filter((each) => each !== "livez"),
-    ], [rows, expected]);
+    assert.deepEqual(
+      [
+        await read(new Kysely({ dialect: new WalraftDialect(db) })),
+        routes.filter((each) => each !== "livez"),
+      ],
+      [rows, expected],
+    );
   }
 });
 

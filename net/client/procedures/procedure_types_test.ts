@@ -32,22 +32,25 @@ interface Sale {
   at: string;
 }
 
-const orders = procedures({
-  buy(db, input: { item: number }) {
-    const item = db.first<{ stock: number }>(sql`SELECT stock FROM item WHERE id = ${input.item}`);
-    if (!item?.stock) throw new Error("Sold out");
-    db.run(sql`UPDATE item SET stock = stock - 1 WHERE id = ${input.item}`);
-    db.jobs.add("mail.receipt", { item: input.item });
-    return { left: item.stock - 1 };
+const orders = procedures(
+  {
+    buy(db, input: { item: number }) {
+      const item = db.first<{ stock: number }>(sql`SELECT stock FROM item WHERE id = ${input.item}`);
+      if (!item?.stock) throw new Error("Sold out");
+      db.run(sql`UPDATE item SET stock = stock - 1 WHERE id = ${input.item}`);
+      db.jobs.add("mail.receipt", { item: input.item });
+      return { left: item.stock - 1 };
+    },
+    cleanup: (db) => void db.run("DELETE FROM sale"),
+    echo: (_db, tree: Tree) => tree,
+    newest: (db, options?: { after?: bigint }) => db.first<Sale>("SELECT * FROM sale", [options?.after ?? 0]),
+    anything: (_db, input: unknown) => input,
+    ...reads({
+      stock: (db, input: { item: number }) => db.all("SELECT stock FROM item", [input.item]).length,
+    }),
   },
-  cleanup: (db) => void db.run("DELETE FROM sale"),
-  echo: (_db, tree: Tree) => tree,
-  newest: (db, options?: { after?: bigint }) => db.first<Sale>("SELECT * FROM sale", [options?.after ?? 0]),
-  anything: (_db, input: unknown) => input,
-  ...reads({
-    stock: (db, input: { item: number }) => db.all("SELECT stock FROM item", [input.item]).length,
-  }),
-}, { timers: { cleanup: { every: "1m" } }, migrations: ["CREATE TABLE sale(id INTEGER PRIMARY KEY, at)"] });
+  { timers: { cleanup: { every: "1m" } }, migrations: ["CREATE TABLE sale(id INTEGER PRIMARY KEY, at)"] },
+);
 
 type Calls = ModuleCalls<typeof orders>;
 

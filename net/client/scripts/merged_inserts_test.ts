@@ -79,10 +79,14 @@ function randomScript(random: SeededRandom): string[] {
 /** Returns everything that a load reports or stores. A caller that needs each result gets no merged statements. */
 async function load(db: Database, script: readonly string[], isPlain: boolean): Promise<unknown[]> {
   const outcome: unknown[] = [];
-  const runner = new ScriptRunner(new ScriptConnection(db), { ...SCRIPT_RULES.load, batchStatements: 50 }, {
-    onCommit: ({ count, changes, last }) => outcome.push(count, changes, last),
-    ...isPlain && { onResult: () => {} },
-  });
+  const runner = new ScriptRunner(
+    new ScriptConnection(db),
+    { ...SCRIPT_RULES.load, batchStatements: 50 },
+    {
+      onCommit: ({ count, changes, last }) => outcome.push(count, changes, last),
+      ...isPlain && { onResult: () => {} },
+    },
+  );
   try {
     for (const statement of statementsOf(script.join(";\n"))) await runner.run(statement, {});
     await runner.finish({});

@@ -144,8 +144,10 @@ export class ScriptSender<Statement extends ScriptStatement> {
     const readsTotal = unit.carriesTotal && unit.delivery === "batch" && first !== undefined &&
       entries.length < LIMITS.statementsPerBatchMax;
     const extra = readsTotal ? [{ sql: READ_TOTAL, foreignKeys: requests.at(-1)!.foreignKeys }] : [];
-    const rewritten =
-      (): Request[] => [...lastWrite.rewrite(requests, this.#hooks.onResult === undefined), ...extra];
+    const rewritten = (): Request[] => [
+      ...lastWrite.rewrite(requests, this.#hooks.onResult === undefined),
+      ...extra,
+    ];
     const response = await Promise.resolve().then(() => send(rewritten(), options)).catch(
       (error) => {
         const failed = sent[sent.length === 1 ? 0 : failedIndexOf(error) ?? -1];

@@ -79,15 +79,18 @@ export async function runTransaction<T>(
       else if (!stream.isLost || signal.aborted) throw error;
       // On a slow cluster, a statement can follow an unrelated write by chance.
       if (watch.hasAwaitedWrite || (hasFollowedWrite && isLockExpiry(stream.failure))) throwIfDeadlock(error);
-      const plan = planRetry({ code: "no_leader", retry: "safe", namedNewLeader: false }, {
-        repeatable: true,
-        attempts,
-        attemptsMax: ATTEMPTS_MAX,
-        freshNodes: 0,
-        elapsedMs: runtime.nowMs() - startMs,
-        timeoutMs: deadlineMs - startMs,
-        random: runtime.random(),
-      });
+      const plan = planRetry(
+        { code: "no_leader", retry: "safe", namedNewLeader: false },
+        {
+          repeatable: true,
+          attempts,
+          attemptsMax: ATTEMPTS_MAX,
+          freshNodes: 0,
+          elapsedMs: runtime.nowMs() - startMs,
+          timeoutMs: deadlineMs - startMs,
+          random: runtime.random(),
+        },
+      );
       if (!plan.again) throw error;
       if (stream.hasAbandonedKey) key = runtime.newIdempotencyKey();
       // The new cluster is ready as soon as the old one reports the move.

@@ -25,11 +25,10 @@ Deno.test("transaction() commits its function's changes and returns its result",
       const { rows, types, columns } = await tx.query("SELECT id, v, 1.5 AS r FROM t WHERE v = :v", {
         v: big,
       });
-      assert.deepEqual([rows, columns, types], [[{ id: 1, v: big, r: 1.5 }], ["id", "v", "r"], [
-        "INTEGER",
-        null,
-        null,
-      ]]);
+      assert.deepEqual(
+        [rows, columns, types],
+        [[{ id: 1, v: big, r: 1.5 }], ["id", "v", "r"], ["INTEGER", null, null]],
+      );
       const { results } = await tx.batch([
         "INSERT INTO t (v) VALUES ('a')",
         sql`INSERT INTO t (v) VALUES (${new Uint8Array([7])})`,

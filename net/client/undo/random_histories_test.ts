@@ -73,14 +73,16 @@ Deno.test("after random histories, an undo equals a database without the mistake
         (error) => error,
       );
       if (refusal === undefined) await control.batch([...SCHEMA, ...later]);
-      else {ok(
+      else {
+        ok(
           refusal instanceof UndoRefused && /\(\w+ = |tag to ticket/.test(refusal.message),
           `seed ${seed}: ${refusal}`,
-        );}
-      deepEqual({ seed, ...await stateOf(db) }, {
-        seed,
-        ...refusal === undefined ? await stateOf(control) : before,
-      });
+        );
+      }
+      deepEqual(
+        { seed, ...await stateOf(db) },
+        { seed, ...refusal === undefined ? await stateOf(control) : before },
+      );
       outcomes[refusal === undefined ? "exact" : "refused"]++;
     }
     ok(outcomes.exact >= SEEDS / 3 && outcomes.refused > 0, JSON.stringify(outcomes));

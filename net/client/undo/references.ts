@@ -105,9 +105,8 @@ export async function reissueChecks(
           nearest(`${id} < ${highest} ORDER BY 1 DESC`)
         }`,
       );
-      const unchanged = `SELECT max(${id}) FROM ${source} WHERE ${id} IN (${
-        witnesses.map(([id]) => id).join()
-      }) ` +
+      const unchanged =
+        `SELECT max(${id}) FROM ${source} WHERE ${id} IN (${witnesses.map(([id]) => id).join()}) ` +
         `AND ${print} IN (${witnesses.map(([, text]) => `'${text}'`).join()})`;
       const at = group.columns.indexOf(column);
       const value = `CAST(u.o${at} AS INTEGER)`;

@@ -29,9 +29,11 @@ export class RowSteps {
     if (counts.updated === 0) return steps;
     const edited = this.check(updated!, problem);
     if (!keepsEdited) return [...steps, { ...edited, remedies: [{ option: "keepEdited" }] }];
-    return [...steps, { ...edited, skipsIn: table }, {
-      sql: `DELETE FROM ${temporary} AS u WHERE ${updated}`,
-    }];
+    return [
+      ...steps,
+      { ...edited, skipsIn: table },
+      { sql: `DELETE FROM ${temporary} AS u WHERE ${updated}` },
+    ];
   }
 
   deleteInserted(): Write[] {

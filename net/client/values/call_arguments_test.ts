@@ -37,10 +37,10 @@ Deno.test("the client's integers option is the default of every method that retu
   deepStrictEqual(rows, Array(rows.length).fill({ a: 1n, b: 2 }));
   equal((await db.first(select, [], { integers: "number" }))?.a, 1);
   equal((await db.transaction((tx) => tx.first(select), { integers: "number" }))?.a, 1);
-  deepStrictEqual([await db.migrate(["CREATE TABLE t (a)"]), await db.migrate(["CREATE TABLE t (a)"])], [
-    1,
-    0,
-  ]);
+  deepStrictEqual(
+    [await db.migrate(["CREATE TABLE t (a)"]), await db.migrate(["CREATE TABLE t (a)"])],
+    [1, 0],
+  );
   db.close();
 });
 

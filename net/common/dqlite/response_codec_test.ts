@@ -36,10 +36,10 @@ const SAMPLES: readonly Response[] = [
   { kind: "empty" },
   {
     kind: "files",
-    files: [{ name: "a", content: new Uint8Array(16).fill(7) }, {
-      name: "a-wal",
-      content: new Uint8Array(0),
-    }],
+    files: [
+      { name: "a", content: new Uint8Array(16).fill(7) },
+      { name: "a-wal", content: new Uint8Array(0) },
+    ],
   },
   { kind: "metadata", failureDomain: 3, weight: 2n ** 60n },
 ];

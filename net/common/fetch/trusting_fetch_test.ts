@@ -15,10 +15,11 @@ Deno.test("trustingFetch() sends every kind of body to a server with a self-sign
     return new Response(await request.text(), { status: 201, headers });
   });
   const send = trustingFetch(other.cert + own.cert);
-  const bodies = [["é", "2"], [new TextEncoder().encode("é"), "2"], [
-    new Blob(["é"]).stream(),
-    "none",
-  ]] as const;
+  const bodies = [
+    ["é", "2"],
+    [new TextEncoder().encode("é"), "2"],
+    [new Blob(["é"]).stream(), "none"],
+  ] as const;
   for (const [body, length] of bodies) {
     const response = await send(server.url, { method: "PUT", body });
     const received = [response.status, response.headers.get("x-length"), await response.text()];

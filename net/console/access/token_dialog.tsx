@@ -36,8 +36,7 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
         label="Description"
         value={form.note}
         placeholder="Anna's laptop, shop backend, …"
-        onChange={(note) =>
-          set({ note })}
+        onChange={(note) => set({ note })}
       />
       <label class="field">
         <span>Permissions</span>
@@ -71,8 +70,7 @@ export function TokenDialog({ client, database = "", onCreated, onClose }: Token
         <span>Expires</span>
         <select
           value={form.days}
-          onChange={({ currentTarget }) =>
-            set({ days: currentTarget.value })}
+          onChange={({ currentTarget }) => set({ days: currentTarget.value })}
         >
           <option value="">never</option>
           <option value="1">in a day</option>

@@ -68,11 +68,10 @@ Deno.test("ClusterWatch reports a rejected token", async () => {
   let changes = 0;
   watch.listen(() => changes++);
   await watch.look();
-  deepEqual([watch.current.connection, watch.current.rejection?.code, changes], [
-    "refused",
-    "unauthorized",
-    1,
-  ]);
+  deepEqual(
+    [watch.current.connection, watch.current.rejection?.code, changes],
+    ["refused", "unauthorized", 1],
+  );
 });
 
 Deno.test("ClusterWatch neither waits for a frozen node nor sends it a second request", async () => {

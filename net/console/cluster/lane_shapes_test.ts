@@ -21,10 +21,10 @@ Deno.test("laneShapes() returns one shape per state, with bars for received entr
 });
 
 Deno.test("laneShapes() drops old samples, and topRate() ignores catch-up traffic", () => {
-  deepEqual(laneShapes(samples, { ...size, spanMs: 2_000 }).map(({ x, width }) => [x, width]), [[0, 200], [
-    200,
-    200,
-  ]]);
+  deepEqual(laneShapes(samples, { ...size, spanMs: 2_000 }).map(({ x, width }) => [x, width]), [
+    [0, 200],
+    [200, 200],
+  ]);
   equal(topRate([samples]), 100);
   equal(topRate([]), 0);
 });

@@ -92,10 +92,13 @@ export function findMismatch(
 }
 
 /** The ways in which applications write false and true. */
-const BOOLEAN_PAIRS = [["0", "1"], ["false", "true"], ["False", "True"], ["FALSE", "TRUE"], [
-  "f",
-  "t",
-]] as const;
+const BOOLEAN_PAIRS = [
+  ["0", "1"],
+  ["false", "true"],
+  ["False", "True"],
+  ["FALSE", "TRUE"],
+  ["f", "t"],
+] as const;
 
 export function booleanPairOf(text: string): readonly [no: string, yes: string] | undefined {
   return BOOLEAN_PAIRS.find((pair) => pair.some((each) => each === text));

@@ -91,9 +91,12 @@ Deno.test("checkTypedText() warns about values that do not fit the declared type
     for (const text of unfit) equal(check(text, type)?.canOverride, true, `${text} in ${type}`);
   }
   equal(check("2461041.5", "DATE", 2461040.5), undefined);
-  deepEqual([check("-Infinity", "REAL", Infinity), typed("-Infinity", "REAL", Infinity)], [undefined, {
-    real: -Infinity,
-  }]);
+  deepEqual(
+    [check("-Infinity", "REAL", Infinity), typed("-Infinity", "REAL", Infinity)],
+    [undefined, {
+      real: -Infinity,
+    }],
+  );
 });
 
 Deno.test("checkTypedText() says what would be stored, and offers no override where STRICT rejects the value", () => {
@@ -114,10 +117,10 @@ Deno.test("checkTypedText() says what would be stored, and offers no override wh
 
 Deno.test("mixed line endings are kept, or checkTypedText() warns", () => {
   const before = "a\rb\r\nc\n";
-  deepEqual([typed("a\nb\nc\nd", "TEXT", before), check("a\nb\nc\nd", "TEXT", before)], [
-    `${before}d`,
-    undefined,
-  ]);
+  deepEqual(
+    [typed("a\nb\nc\nd", "TEXT", before), check("a\nb\nc\nd", "TEXT", before)],
+    [`${before}d`, undefined],
+  );
   equal(typed("a\nb\nc", "TEXT", "a\rb"), "a\rb\rc");
   for (const edited of ["a\nb\nc\n\n", "b\nc\nd\n"]) {
     match(check(edited, "TEXT", before)?.text ?? "", /mixes different line endings/);

@@ -55,11 +55,11 @@ export function isDrop({ keyword, text }: ScriptStatement): boolean {
   return tokensOf(text).some((token) => /^drop$/i.test(token.text));
 }
 
-const VERBS = [["removed", "removes", "from"], ["changed", "changes", "in"], [
-  "added",
-  "adds",
-  "to",
-]] as const;
+const VERBS = [
+  ["removed", "removes", "from"],
+  ["changed", "changes", "in"],
+  ["added", "adds", "to"],
+] as const;
 /**
  * The maximum number of effects listed. This keeps the dialog readable when foreign keys or triggers affect
  * many tables.

@@ -56,8 +56,9 @@ export function DiffTable({ first, load }: DiffTableProps) {
               <th>
                 <span class="unseen">Change</span>
               </th>
-              {columns.map((name, at) => <th key={at} class={key.includes(at) ? "key" : undefined}>{name}
-              </th>)}
+              {columns.map((name, at) => (
+                <th key={at} class={key.includes(at) ? "key" : undefined}>{name}</th>
+              ))}
             </tr>
           </thead>
           <tbody>{rows.map((row, at) => <Row key={at} {...row} columns={columns} />)}</tbody>

@@ -126,10 +126,11 @@ Deno.test("a fleet's redirect is followed, unless it would turn off TLS", async 
 Deno.test("an untrusted certificate, an unknown route, another program and an invalid token are final errors", async () => {
   using authority = await TestAuthority.create();
   const { certificate, key } = await authority.sign("node");
-  await using node = serve("a", {}, {
-    cert: Deno.readTextFileSync(certificate),
-    key: Deno.readTextFileSync(key),
-  });
+  await using node = serve(
+    "a",
+    {},
+    { cert: Deno.readTextFileSync(certificate), key: Deno.readTextFileSync(key) },
+  );
   const misnamed = await selfSigned("127.0.0.2");
   await using other = serve("b", {}, misnamed);
   for (const [url, ca] of [[node.url, undefined], [other.url, misnamed.cert], [other.url, authority.text]]) {

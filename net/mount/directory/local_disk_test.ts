@@ -65,14 +65,17 @@ Deno.test("LocalDisk keeps names that are not UTF-8, exact times, modes and link
   for (const modifiedNs of [-1_500_000_001n, 1_577_934_245_123_456_789n]) {
     disk.setAttributes("b", { ...disk.status("b")!, mode: 0o100640, uid, modifiedNs });
     const [[name, status]] = [...disk.list("\xff")] as [[string, ReturnType<typeof disk.status>]];
-    deepStrictEqual([name, status], ["a", {
-      ...disk.status("b"),
-      links: 2,
-      size: 4,
-      mode: 0o100640,
-      uid,
-      modifiedNs,
-    }]);
+    deepStrictEqual(
+      [name, status],
+      ["a", {
+        ...disk.status("b"),
+        links: 2,
+        size: 4,
+        mode: 0o100640,
+        uid,
+        modifiedNs,
+      }],
+    );
   }
   notStrictEqual(disk.status("b")!.identity, disk.status("\xff")!.identity);
   throws(() => disk.open("b", "create"), /exists/);

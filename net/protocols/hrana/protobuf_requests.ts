@@ -144,12 +144,15 @@ const SOCKET_MESSAGE: Fields = {
     "message",
     typed(
       "request",
-      message({
-        1: ["request_id", int],
-        ...Object.fromEntries(
-          SOCKET_REQUESTS.map(([number, type, read]) => [number, ["request", typed(type, read)]]),
-        ),
-      }, { request_id: 0 }),
+      message(
+        {
+          1: ["request_id", int],
+          ...Object.fromEntries(
+            SOCKET_REQUESTS.map(([number, type, read]) => [number, ["request", typed(type, read)]]),
+          ),
+        },
+        { request_id: 0 },
+      ),
     ),
   ],
 };

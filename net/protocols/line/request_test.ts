@@ -45,11 +45,10 @@ Deno.test("readRequest() parses a procedure call with its input in a header or t
   const input = '{"item": 7}';
   for (const rest of [`Input: ${input}\n\n`, `Content-Length: ${input.length}\n\n${input}`]) {
     const { statements, kind, format } = parse(`Call: orders.buy\n${rest}`);
-    deepStrictEqual([statements, kind, format], [
-      [{ sql: "CALL orders.buy(?)", parameters: [input] }],
-      "call",
-      "procedure",
-    ]);
+    deepStrictEqual(
+      [statements, kind, format],
+      [[{ sql: "CALL orders.buy(?)", parameters: [input] }], "call", "procedure"],
+    );
   }
   deepStrictEqual(
     parse("Call: orders.buy\nJson: plain\n\n").statements[0]?.sql,

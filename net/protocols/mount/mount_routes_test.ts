@@ -31,9 +31,13 @@ Deno.test("MountRoutes: only a valid call for this cluster reaches the node", as
   strictEqual(await statusWith({}), 200);
   // A successor would apply a set-user-ID bit.
   for (
-    const change of [{ mode: 0o4755 }, { mode: -1 }, { uid: "root" }, { path: ["a"] }, {
-      path: "a".repeat(5_000),
-    }]
+    const change of [
+      { mode: 0o4755 },
+      { mode: -1 },
+      { uid: "root" },
+      { path: ["a"] },
+      { path: "a".repeat(5_000) },
+    ]
   ) {
     strictEqual(await statusWith(change), 400);
   }

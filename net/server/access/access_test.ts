@@ -548,10 +548,10 @@ Deno.test("activity shows which token's statement blocks others", async () => {
   const waiting = write(client, "DELETE FROM t");
   await cluster.advance(50);
   const { activities } = await cluster.finish(cluster.node(1).activity("shop"));
-  deepStrictEqual(activities.map(({ kind, tokenId }) => [kind, tokenId]), [["transaction", id], [
-    "write",
-    id,
-  ]]);
+  deepStrictEqual(activities.map(({ kind, tokenId }) => [kind, tokenId]), [
+    ["transaction", id],
+    ["write", id],
+  ]);
   await cluster.finish(transaction.rollback());
   await cluster.finish(waiting);
   await cluster.close();

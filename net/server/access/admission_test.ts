@@ -73,12 +73,10 @@ Deno.test("Access admits every client as the admin only if it has no admin token
   for (const token of [undefined, ""]) {
     using fixture = open({ token });
     const { access } = fixture;
-    deepStrictEqual([
-      access.isOpen,
-      access.admit(undefined),
-      access.admit("any"),
-      await access.passwordOf("admin"),
-    ], [true, ADMIN, ADMIN, undefined]);
+    deepStrictEqual(
+      [access.isOpen, access.admit(undefined), access.admit("any"), await access.passwordOf("admin")],
+      [true, ADMIN, ADMIN, undefined],
+    );
   }
   using fixture = open();
   const { access, node } = fixture;
@@ -127,9 +125,13 @@ Deno.test("Access confirms a signed token until its expiry time", () => {
 
 Deno.test("Access never verifies a provider's token as a libSQL token, or admits it to other protocols", async () => {
   for (
-    const [deps, expected] of [[{ signed, provider }, [USER, PROGRAM]], [{ provider }, [USER, USER]], [{
-      signed,
-    }, [PROGRAM, PROGRAM]]] as const
+    const [deps, expected] of [
+      [{ signed, provider }, [USER, PROGRAM]],
+      [{ provider }, [USER, USER]],
+      [{
+        signed,
+      }, [PROGRAM, PROGRAM]],
+    ] as const
   ) {
     using fixture = open(deps);
     deepStrictEqual([await fixture.admit("ey-provider"), await fixture.admit("ey-other")], expected);

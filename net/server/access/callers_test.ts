@@ -122,10 +122,10 @@ Deno.test("callerOf() names the tenant of the called database, and follows that 
 
 Deno.test("userOf() needs a subject, and claims within the limit", () => {
   for (const subject of ["", 7, undefined]) assert.equal(userOf(subject, "{}"), null);
-  assert.deepEqual([userOf("ann", "{}", 2), userOf("ann", "{}", 1)], [
-    { subject: "ann", claims: "{}" },
-    "unknown",
-  ]);
+  assert.deepEqual(
+    [userOf("ann", "{}", 2), userOf("ann", "{}", 1)],
+    [{ subject: "ann", claims: "{}" }, "unknown"],
+  );
 });
 
 Deno.test("withoutDiagnostics() removes source locations, output and everything about the cluster", () => {

@@ -100,16 +100,20 @@ const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[]
   [`${WATCHERS} call user`, ["locate"], ["shop"]],
   [`${WATCHERS} call`, ["describeDatabase"], ["shop"]],
   [WATCHERS, ["activity", "statistics"], ["shop"]],
-  [READERS, [
-    "backup",
-    "changes",
-    "diff",
-    "openPages",
-    "startReplica",
-    "exportReplica",
-    "readFrames",
-    "listConsumers",
-  ], ["shop", {}]],
+  [
+    READERS,
+    [
+      "backup",
+      "changes",
+      "diff",
+      "openPages",
+      "startReplica",
+      "exportReplica",
+      "readFrames",
+      "listConsumers",
+    ],
+    ["shop", {}],
+  ],
   [READERS, ["readChanges", "query"], [query("SELECT 1")]],
   [WRITERS, ["readChanges"], [{ database: "shop", consumer: "search" }]],
   [WRITERS, ["cancel", "acknowledge", "deleteConsumer"], ["shop"]],
@@ -117,9 +121,13 @@ const METHODS: readonly (readonly [callers: string, names: (keyof NodeService)[]
   [WRITERS, ["write"], [write("", { statements: [] })]],
   [`${WRITERS} user`, ["writeOutcome"], [{ database: "shop", idempotencyKey: "key" }]],
   [`${READERS} call`, ["beginTransaction"], ["shop", { access: "write" }]],
-  [OWNERS, ["createDatabase", "dropDatabase", "restore", "restoreAsOf", "openPageWriter"], ["shop", {
-    asOf: {},
-  }]],
+  [
+    OWNERS,
+    ["createDatabase", "dropDatabase", "restore", "restoreAsOf", "openPageWriter"],
+    ["shop", {
+      asOf: {},
+    }],
+  ],
   [OWNERS, ["acquireMount"], [{ databases: [{ name: "shop" }] }]],
   [OWNERS, ["renewMount", "recordMount", "accessMount", "releaseMount", "fenceMount"], ["1.a:shop"]],
   [OWNERS, ["readMount", "commitMount"], [{ owner: "1.a:shop" }]],
@@ -260,11 +268,14 @@ Deno.test("each statement needs its permission in a query, a write and a transac
   );
   const batch = (...texts: string[]) =>
     allowed(({ node }) => node.write(write("", { kind: "batch", statements: texts.map(statement) })));
-  deepStrictEqual([
-    await batch(CALL, CALL),
-    await batch(CALL, "DELETE FROM t"),
-    await batch("DELETE FROM t", "DROP TABLE t"),
-  ], [callers, WRITERS, OWNERS]);
+  deepStrictEqual(
+    [
+      await batch(CALL, CALL),
+      await batch(CALL, "DELETE FROM t"),
+      await batch("DELETE FROM t", "DROP TABLE t"),
+    ],
+    [callers, WRITERS, OWNERS],
+  );
 });
 
 Deno.test("a call grant covers only its modules, and allows an expression only with read permission", async () => {
@@ -333,10 +344,14 @@ Deno.test("a request carries the client's own token ID and caller, whatever the 
 });
 
 Deno.test("every read of history is limited to the databases that existed since the token's creation", async () => {
-  const principals = [[CALLERS.admin, undefined], [CALLERS.schema, 50], [{
-    ...CALLERS.schema,
-    createdMs: undefined,
-  }, Number.MAX_SAFE_INTEGER]] as const;
+  const principals = [
+    [CALLERS.admin, undefined],
+    [CALLERS.schema, 50],
+    [{
+      ...CALLERS.schema,
+      createdMs: undefined,
+    }, Number.MAX_SAFE_INTEGER],
+  ] as const;
   for (const [principal, tokenCreatedMs] of principals) {
     const sent = (index: number) => ({ index, tokenCreatedMs: 0 });
     const limited = (index: number) => ({ index, tokenCreatedMs: tokenCreatedMs ?? 0 });
@@ -389,10 +404,13 @@ Deno.test("listings, reports and notifications show only what the caller may see
     deepStrictEqual(await node.describeMoved({ limit: 1 }), named(known.slice(0, 1)));
     deepStrictEqual(await node.listMoved({ limit: 1, after: "a" }), known.slice(0, 1));
     deepStrictEqual(calls.at(-1), ["listMoved", { limit: undefined, after: "a" }]);
-    deepStrictEqual([
-      NAMES.filter((name) => node.changeIndex(name) === 7),
-      NAMES.filter((name) => node.schemaIndex(name) === 6),
-    ], [known, known]);
+    deepStrictEqual(
+      [
+        NAMES.filter((name) => node.changeIndex(name) === 7),
+        NAMES.filter((name) => node.schemaIndex(name) === 6),
+      ],
+      [known, known],
+    );
     for (const name of NAMES.filter((name) => !(known as readonly string[]).includes(name))) {
       deepStrictEqual([node.changeIndex(name), node.schemaIndex(name)], [0, 0]);
     }
@@ -444,10 +462,10 @@ Deno.test("a write creates a missing database only with schema permission or a t
 
 Deno.test("a writer's statements cannot reach a permanent table through a temporary table's name", async () => {
   for (
-    const [principal, expected] of [[CALLERS.write, "DROP TABLE  temp.t"], [
-      CALLERS.schema,
-      "DROP TABLE t",
-    ]] as const
+    const [principal, expected] of [
+      [CALLERS.write, "DROP TABLE  temp.t"],
+      [CALLERS.schema, "DROP TABLE t"],
+    ] as const
   ) {
     const { node, calls, sql } = open(principal);
     const statements = ["CREATE TEMP TABLE t (a)", "DROP TABLE t"].map(statement);
@@ -477,11 +495,10 @@ Deno.test("a revoked token can roll back its open transaction, but cannot contin
   const pages = await call("openPageWriter", "shop", "options") as {
     commit(...given: unknown[]): Promise<unknown>;
   };
-  deepStrictEqual([calls.at(-1), await pages.commit(1, 2, 3)], [["openPageWriter", "shop", "options"], [
-    1,
-    2,
-    3,
-  ]]);
+  deepStrictEqual(
+    [calls.at(-1), await pages.commit(1, 2, 3)],
+    [["openPageWriter", "shop", "options"], [1, 2, 3]],
+  );
   const transaction = await begin(node);
   sql.takeCalls();
   token.check = () => Promise.reject(REVOKED);
@@ -496,10 +513,10 @@ Deno.test("a client without read permission receives no diagnostics from any cal
   const failed = new NodeError("procedure_failed", "failed", { printed: "secret" });
   const fail = () => Promise.reject(failed);
   for (
-    const [principal, details] of [[CALLERS.call, {}], [
-      client(on("call"), on("read")),
-      failed.details,
-    ]] as const
+    const [principal, details] of [
+      [CALLERS.call, {}],
+      [client(on("call"), on("read")), failed.details],
+    ] as const
   ) {
     const { node, sql } = open(principal, {
       query: fail,
@@ -544,10 +561,11 @@ function subscribe(principal: Principal, sql = CALL) {
 Deno.test("a subscription is authorized like a query, and counts toward its user's or token's limit", async () => {
   const signed = { ...CALLERS.call, id: undefined, claimsDigest: "digest", user: null };
   for (
-    const [principal, clientId] of [[CALLERS.call, "id"], [CALLERS.user, "user ann"], [
-      signed,
-      "digest",
-    ]] as const
+    const [principal, clientId] of [
+      [CALLERS.call, "id"],
+      [CALLERS.user, "user ann"],
+      [signed, "digest"],
+    ] as const
   ) {
     const [{ calls }, denied] = [subscribe(principal), subscribe(principal, "SELECT 1")];
     await setImmediate();

@@ -22,9 +22,13 @@ Deno.test("a token's database pages are full and contain only its own databases"
   const all = ["A", SETTINGS_DATABASE, "a", "a-1", "a-2", "a-2x", "ab", "b-x", "c"].map((name) => ({ name }));
   for (const { name } of all) await cluster.finish(node.createDatabase(name, true, 10_000));
   const access = openAccess(node, cluster.network.clock, "first");
-  const ranges: NameRange[] = [{}, { limit: 2 }, { after: "a", limit: 2 }, { prefix: "a-", limit: 1 }, {
-    prefix: "b",
-  }];
+  const ranges: NameRange[] = [
+    {},
+    { limit: 2 },
+    { after: "a", limit: 2 },
+    { prefix: "a-", limit: 1 },
+    { prefix: "b" },
+  ];
   for (const patterns of [[], ["*"], ["a"], ["a-"], ["c", "a-*", "a-2", "a"], ["*x"], ["a*2", "a*"]]) {
     const principal = { id: undefined, role: "client", grants: grantsOf(patterns) } as const;
     const own = all.filter(({ name }) => may(principal, "read", name));

@@ -46,9 +46,10 @@ Deno.test("SignedTokens grants exactly the scopes of a token", async () => {
   deepStrictEqual(await grantsOf({ p }), ["rw=schema", "rwa=schema", "ro=read", "roa=read"]);
   deepStrictEqual([await grantsOf({ p: {} }), await grantsOf({ id: "" })], [[], ["=schema"]]);
   deepStrictEqual(await grantsOf({ p: null, id: null, a: "ro" }), ["main=read"]);
-  deepStrictEqual([await grantsOf({}), await grantsOf({ sub: "ann", id: "a" })], [["main=schema"], [
-    "a=schema",
-  ]]);
+  deepStrictEqual(
+    [await grantsOf({}), await grantsOf({ sub: "ann", id: "a" })],
+    [["main=schema"], ["a=schema"]],
+  );
   for (
     const claims of [{ sub: "ann" }, { sub: 7 }, { sub: "" }, { sub: "ann", p: null, id: null, a: "ro" }]
   ) {

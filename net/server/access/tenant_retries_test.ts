@@ -69,9 +69,14 @@ Deno.test("TenantCreation creates a missing database once for concurrent calls, 
 
 Deno.test("TenantCreation creates nothing for another error, another database or a malformed call", async () => {
   const imitation = Object.assign(new Error("a bug"), { code: MISSING.code });
-  const cases = [[new NodeError("timeout", "late"), {}], [imitation, {}], [MISSING, SHARED], [MISSING, {
-    sql: "CALL cart",
-  }]] as const;
+  const cases = [
+    [new NodeError("timeout", "late"), {}],
+    [imitation, {}],
+    [MISSING, SHARED],
+    [MISSING, {
+      sql: "CALL cart",
+    }],
+  ] as const;
   for (const [error, change] of cases) {
     const { query, names } = open({ query: failing(error) });
     await rejects(query(change), error);

@@ -139,10 +139,10 @@ Deno.test("Tokens finds accounts by their exact user name, and keeps a replaced 
   await tokens.create(REQUEST);
   const idsOf = async (name: string | undefined) =>
     (await tokens.accountsOf(name, "stale")).map(({ id }) => id);
-  deepStrictEqual([await idsOf(undefined), await idsOf("ann"), await idsOf("ann@b")], [ids, [
-    "ann@%",
-    "ann@host",
-  ], ["ann@b@c"]]);
+  deepStrictEqual(
+    [await idsOf(undefined), await idsOf("ann"), await idsOf("ann@b")],
+    [ids, ["ann@%", "ann@host"], ["ann@b@c"]],
+  );
   deepStrictEqual(node.queries.map(({ level }) => level), ["stale", "stale", "stale"]);
   clock.advance(1);
   const replaced = {
@@ -161,10 +161,11 @@ Deno.test("Tokens finds accounts by their exact user name, and keeps a replaced 
 Deno.test("Tokens names the other clusters that are still in the fleet", async () => {
   using fixture = open();
   deepStrictEqual(await fixture.tokens.otherClusters(), []);
-  const clusters = [{ name: "own", state: "active" }, { name: "west", state: "active" }, {
-    name: "old",
-    state: "left",
-  }];
+  const clusters = [
+    { name: "own", state: "active" },
+    { name: "west", state: "active" },
+    { name: "old", state: "left" },
+  ];
   fixture.node.fleetView = () => Promise.resolve({ cluster: "own", clusters } as never);
   deepStrictEqual(await fixture.tokens.otherClusters(), ["west"]);
 });

@@ -12,15 +12,11 @@ const CLIENTS: readonly (readonly [Role, readonly Grant[], readonly Need[]])[] =
   ["client", [{ database: "shop", right: "call" }], ["nothing", "link", "token", "call"]],
   ["client", [{ database: "shop", right: "read" }], ["nothing", "link", "token", "call", "read"]],
   ["client", [{ database: "shop", right: "write" }], ["nothing", "link", "token", "call", "read", "write"]],
-  ["client", [{ database: "*", right: "schema" }], [
-    "nothing",
-    "link",
-    "token",
-    "call",
-    "read",
-    "write",
-    "schema",
-  ]],
+  [
+    "client",
+    [{ database: "*", right: "schema" }],
+    ["nothing", "link", "token", "call", "read", "write", "schema"],
+  ],
   ["monitor", [], ["nothing", "link", "token", "monitor"]],
   ["admin", [], ["nothing", "link", "token", "monitor", "call", "read", "write", "schema", "admin"]],
 ];
@@ -116,10 +112,10 @@ Deno.test("a link allows one backup download, using its creator's current permis
   const { response, text } = await ask("GET", path);
   assert.match(text, /^SQLite format 3/);
   assert.equal(headerOf(response, "content-disposition"), 'attachment; filename="main.db"');
-  assert.deepEqual([headerOf(response, "cache-control"), headerOf(response, "referrer-policy")], [
-    "no-store",
-    "no-referrer",
-  ]);
+  assert.deepEqual(
+    [headerOf(response, "cache-control"), headerOf(response, "referrer-policy")],
+    ["no-store", "no-referrer"],
+  );
   assert.equal((await ask("GET", path)).response.status, 404);
   const past = await ask("POST", "/v1/databases/main/backup?as_of=1", headers);
   assert.equal(past.response.status, 404, "creating a link fails if the backup does not exist");

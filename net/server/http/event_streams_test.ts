@@ -39,10 +39,10 @@ Deno.test("an event stream pulls events only after the previous ones were writte
   assert.equal(headerOf(response, "content-type"), "text/event-stream");
   assert.equal(await read(), ":\n\n");
   const first = read();
-  pulls[0]!.resolve([{ id: 7, data: ["{", new TextEncoder().encode('"å":\n1'), "}"] }, {
-    type: "b",
-    data: ["é"],
-  }]);
+  pulls[0]!.resolve([
+    { id: 7, data: ["{", new TextEncoder().encode('"å":\n1'), "}"] },
+    { type: "b", data: ["é"] },
+  ]);
   assert.equal(await first, 'id: 7\ndata: {"å": 1}\n\nevent: b\ndata: é\n\n');
   assert.deepEqual([pulls.length, metrics.responses.bytes], [1, 42]);
   const last = read();

@@ -62,11 +62,10 @@ Deno.test("a reused socket keeps no token or memory, and a request cannot set it
   assert.equal(await f.post("one", { authorization: "Bearer t" }), "one");
   assert.equal(await f.post("two", { origin: "https://app.example" }), "two");
   const { headers } = f.state.requests[1]!;
-  assert.deepEqual([f.state.handshakes, headers.has("authorization"), headers.has("origin")], [
-    1,
-    false,
-    false,
-  ]);
+  assert.deepEqual(
+    [f.state.handshakes, headers.has("authorization"), headers.has("origin")],
+    [1, false, false],
+  );
   assert.deepEqual([f.metrics.memory.unauthenticated.bytes, f.metrics.responses.bytes], [0, 0]);
 });
 

@@ -20,9 +20,12 @@ Deno.test("with guard, a write without WHERE does not reach the node", async () 
 Deno.test("a dry run is passed to the node and flagged in the response", async () => {
   const fixture = appFixture();
   for (
-    const [path, body] of [[EXECUTE, { sql: "x" }], [EXECUTE.replace("execute", "batch"), {
-      statements: ["x"],
-    }]]
+    const [path, body] of [
+      [EXECUTE, { sql: "x" }],
+      [EXECUTE.replace("execute", "batch"), {
+        statements: ["x"],
+      }],
+    ]
   ) {
     const { text } = await send(fixture, {
       target: path as string,

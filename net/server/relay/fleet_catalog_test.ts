@@ -122,8 +122,9 @@ Deno.test("in a large fleet, a query that names its schema indirectly reads no o
   await a.expect(`${TABLES} AND LOWER(TABLE_SCHEMA) LIKE 'in_a'`, "IN-A|in_a", 0);
   await a.expect(`${TABLES} AND UPPER(TABLE_SCHEMA) = 'IN_B'`, "in_b", 0);
   await a.expect(`${SCHEMATA} WHERE SCHEMA_NAME LIKE 'in!_b' ESCAPE '!'`, "in_b", 0);
-  const join = (on: string): string =>
-    `SELECT b.TABLE_SCHEMA FROM information_schema.TABLES a JOIN information_schema.TABLES b ${on}
+  const join = (
+    on: string,
+  ): string => `SELECT b.TABLE_SCHEMA FROM information_schema.TABLES a JOIN information_schema.TABLES b ${on}
       WHERE LOWER(a.TABLE_SCHEMA) = 'in_a'`;
   await a.expect(join("ON a.TABLE_NAME = b.TABLE_NAME AND a.TABLE_SCHEMA = b.TABLE_SCHEMA"), "in_a", 0);
   await a.expect(join("USING (TABLE_NAME, TABLE_SCHEMA)"), "in_a", 0);

@@ -77,7 +77,7 @@ Deno.test("only the admin's MySQL connections with the same credential share a r
   const password = (hash: string): Credential => ({ kind: "password", id: "admin", hash });
   const isShared = (id: string | undefined, first: Credential, second = first) =>
     relay.nodeFor({ ...ADMIN, id, credential: first }) ===
-      relay.nodeFor({ ...ADMIN, id, credential: second });
+    relay.nodeFor({ ...ADMIN, id, credential: second });
   equal(isShared(ADMIN.id, password("a")), true);
   equal(isShared(ADMIN.id, password("a"), password("b")), false);
   equal(isShared("app", password("a")), false);

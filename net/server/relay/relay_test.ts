@@ -89,10 +89,10 @@ Deno.test("a client follows its database through three clusters, and only its ow
   const moved = { code: "database_moved" };
   await rejects(fleet.finish(admin.node.dropDatabase("shop", 10_000)), moved);
   await rejects(new Caller(fixture, fixture.node("a").access.nodeFor(ADMIN)).count(), moved);
-  deepStrictEqual([fixture.node("b").memory.requests.bytes, fixture.node("b").memory.responses.bytes], [
-    0,
-    0,
-  ]);
+  deepStrictEqual(
+    [fixture.node("b").memory.requests.bytes, fixture.node("b").memory.responses.bytes],
+    [0, 0],
+  );
 });
 
 Deno.test("a move ends a transaction that has read with a conflict, and an empty one follows", async () => {

@@ -54,10 +54,10 @@ test(
     deepStrictEqual(await a.run("SELECT id, item FROM lines JOIN orders ON id = order_id"), [[1, 1]]);
     deepStrictEqual(await a.run("SELECT changes(), total_changes()"), [[1, 3]]);
     const { activities } = await cluster.finish(cluster.node(2).activity("main"));
-    deepStrictEqual(activities.map(({ isConcurrent, state }) => [isConcurrent, state]), [[true, "idle"], [
-      true,
-      "idle",
-    ]]);
+    deepStrictEqual(activities.map(({ isConcurrent, state }) => [isConcurrent, state]), [
+      [true, "idle"],
+      [true, "idle"],
+    ]);
     await b.run("COMMIT");
     await a.run("COMMIT");
     deepStrictEqual(await c.run("SELECT n FROM stock WHERE id = 1"), [[7]]);
@@ -203,10 +203,11 @@ test("upserts and rows without an ID column do not conflict", async (clients) =>
     );
   }
   for (const client of clients.toReversed()) await client.run("COMMIT");
-  deepStrictEqual(await clients[0].run("SELECT id, name FROM orders ORDER BY id"), [[1, "0"], [2, "1"], [
-    3,
-    "2",
-  ]]);
+  deepStrictEqual(await clients[0].run("SELECT id, name FROM orders ORDER BY id"), [
+    [1, "0"],
+    [2, "1"],
+    [3, "2"],
+  ]);
   deepStrictEqual(await clients[0].run("SELECT max(id), (SELECT count(*) FROM lines) FROM stock"), [[6, 6]]);
 });
 
@@ -246,8 +247,7 @@ test("writes that build on the latest row store what a serial run would", async 
       "UPDATE versions SET is_latest = 0 WHERE is_latest; INSERT INTO versions (is_latest) VALUES (1)",
     wrong: "SELECT * FROM versions WHERE is_latest <> (id = (SELECT max(id) FROM versions))",
   }, {
-    write: (n: number) =>
-      `UPDATE periods SET ended = unixepoch('subsec') WHERE ended IS NULL;
+    write: (n: number) => `UPDATE periods SET ended = unixepoch('subsec') WHERE ended IS NULL;
       INSERT INTO periods VALUES (${n}, unixepoch('subsec'), NULL)`,
     wrong: "SELECT * FROM periods WHERE ended < started",
   }];

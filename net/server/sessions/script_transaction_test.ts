@@ -47,10 +47,13 @@ Deno.test("ScriptTransaction knows whether the next commit would keep temporary 
   const { node, script, run } = open();
   script.begin();
   for (
-    const [sql, keeps] of [["BEGIN", false], [CREATE, true], ["COMMIT", true], [DROP, false], [
-      `BEGIN; ${CREATE}`,
-      true,
-    ]] as const
+    const [sql, keeps] of [
+      ["BEGIN", false],
+      [CREATE, true],
+      ["COMMIT", true],
+      [DROP, false],
+      [`BEGIN; ${CREATE}`, true],
+    ] as const
   ) {
     await run(sql);
     strictEqual(script.keepsObjects, keeps, sql);
@@ -59,10 +62,10 @@ Deno.test("ScriptTransaction knows whether the next commit would keep temporary 
   strictEqual(script.keepsObjects, false);
   node.transaction.isOpen = true;
   await script.end();
-  deepStrictEqual([script.keepsObjects, await run("COMMIT").then(() => node.transaction.isOpen)], [
-    false,
-    false,
-  ]);
+  deepStrictEqual(
+    [script.keepsObjects, await run("COMMIT").then(() => node.transaction.isOpen)],
+    [false, false],
+  );
   script.begin();
   await run(CREATE);
   strictEqual(script.keepsObjects, true);
@@ -153,10 +156,13 @@ Deno.test("ScriptTransaction gives the writer the session's foreign key mode whe
 Deno.test("an error rolls back everything that a script has postponed, and says so unless that is unknown", async () => {
   const [unknown, bug] = [new NodeError("commit_unknown", "unknown"), new TypeError("a bug")];
   const noted = { code: FAILED.code, message: `failed${NOTE}`, details: FAILED.details, cause: FAILED };
-  const cases = [[`run ${WRITE}`, FAILED], ["commit", FAILED], ["commit", unknown], [`run ${WRITE}`, bug], [
-    `run ${CREATE}`,
-    FAILED,
-  ]] as const;
+  const cases = [
+    [`run ${WRITE}`, FAILED],
+    ["commit", FAILED],
+    ["commit", unknown],
+    [`run ${WRITE}`, bug],
+    [`run ${CREATE}`, FAILED],
+  ] as const;
   for (const [call, error] of cases) {
     const { node, session, script, runScript } = open();
     node.fail(call, error);

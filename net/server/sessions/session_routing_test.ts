@@ -39,13 +39,10 @@ Deno.test("Session sends its settings and the statement's options with each requ
       statements: [write],
     });
     const { database, options: begun, runs, commitMs } = node.transaction;
-    deepStrictEqual({ database, ...begun }, {
-      ...own,
-      ...place,
-      access: "deferred",
-      signal,
-      isPipelined: true,
-    });
+    deepStrictEqual(
+      { database, ...begun },
+      { ...own, ...place, access: "deferred", signal, isPipelined: true },
+    );
     deepStrictEqual(runs, [
       { ...read, needsWriter: false },
       { ...write, ...response, timeoutMs: 500, signal, needsWriter: true, mayRehearse: true },
@@ -212,10 +209,12 @@ Deno.test("Session reports its timeout, and names the setting when any statement
   deepStrictEqual(await callsOf("PRAGMA statement_timeout = 40000; PRAGMA statement_timeout"), [
     "query SELECT 40000 AS statement_timeout",
   ]);
-  const steps = [["query SELECT 1", "SELECT 1"], [`write ${WRITE}`, WRITE], [
-    `run ${WRITE}`,
-    `BEGIN; ${WRITE}`,
-  ], ["commit", "COMMIT"]];
+  const steps = [
+    ["query SELECT 1", "SELECT 1"],
+    [`write ${WRITE}`, WRITE],
+    [`run ${WRITE}`, `BEGIN; ${WRITE}`],
+    ["commit", "COMMIT"],
+  ];
   for (const [call, sql] of steps) {
     node.fail(call!, new NodeError("statement_timeout", "raise the timeout"));
     await rejects(run(sql!), { message: "raise the timeout with `PRAGMA statement_timeout = MS`" });
@@ -281,11 +280,11 @@ Deno.test("Session.describe() compiles a statement where it would run, but never
   }
   deepStrictEqual(node.takeCalls(), []);
   for (const [isReadOnly, isExplain] of [[true, false], [false, true]]) {
-    const rows = [["statement", Number(isReadOnly), Number(isExplain)], ["parameter", ":a", null], [
-      "column",
-      "c",
-      "INT",
-    ]];
+    const rows = [
+      ["statement", Number(isReadOnly), Number(isExplain)],
+      ["parameter", ":a", null],
+      ["column", "c", "INT"],
+    ];
     node.fields = { ...node.fields, bytes: new TextEncoder().encode(`"rows":${JSON.stringify(rows)}`) };
     const columns = [{ name: "c", declaredType: "INT" }];
     deepStrictEqual(await describe(WRITE), { isReadOnly, isExplain, parameters: [":a"], columns });

@@ -77,9 +77,15 @@ Deno.test("Session: PRAGMA foreign_keys applies per client, including in transac
     await one.run("INSERT INTO a VALUES (1), (2), (3); INSERT INTO b VALUES (1), (2), (3)");
     await one.run("PRAGMA foreign_keys = off; DELETE FROM a WHERE id = 1");
     await one.run("BEGIN; DELETE FROM a WHERE id = 2; COMMIT");
-    deepStrictEqual([await one.run("PRAGMA foreign_keys"), await other.run("PRAGMA foreign_keys")], [[[0]], [[
-      1,
-    ]]]);
+    deepStrictEqual(
+      [await one.run("PRAGMA foreign_keys"), await other.run("PRAGMA foreign_keys")],
+      [
+        [[0]],
+        [[
+          1,
+        ]],
+      ],
+    );
     deepStrictEqual(await one.run("SELECT a FROM b"), [[1], [2], [3]]);
     // ON has no effect inside a transaction, as in SQLite.
     await one.run("BEGIN; PRAGMA foreign_keys = on; INSERT INTO b VALUES (9); COMMIT");
@@ -334,11 +340,10 @@ Deno.test("Session: a CALL is routed to a reader or the writer, inside and outsi
     strictEqual(await result(one, "CALL notes.add('\"a\"')"), 1);
     strictEqual(await result(one, "call notes.count();"), 1);
     const { isReadOnly, parameters, columns } = await one.describe("CALL notes.add(json_quote(:text))");
-    deepStrictEqual([isReadOnly, parameters, columns.map(({ name }) => name)], [
-      false,
-      [":text"],
-      ["result", "printed"],
-    ]);
+    deepStrictEqual(
+      [isReadOnly, parameters, columns.map(({ name }) => name)],
+      [false, [":text"], ["result", "printed"]],
+    );
     strictEqual(await result(other, "CALL notes.count()"), 1, "describing a call does not run it");
 
     await one.run("BEGIN; SELECT 1");

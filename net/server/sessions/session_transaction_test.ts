@@ -89,10 +89,11 @@ Deno.test("SessionTransaction forgets an aborted transaction's savepoints when t
 
 Deno.test("a lost transaction fails every statement, and its end reports what is unknown", async () => {
   for (
-    const [error, flags] of [[undefined, ""], [FAILED, " isProvisional"], [
-      UNKNOWN,
-      " mayHaveChanges isProvisional",
-    ]] as const
+    const [error, flags] of [
+      [undefined, ""],
+      [FAILED, " isProvisional"],
+      [UNKNOWN, " mayHaveChanges isProvisional"],
+    ] as const
   ) {
     for (const end of ["ROLLBACK", "COMMIT"]) {
       const { node, session, run } = recordedSession();
@@ -138,10 +139,11 @@ Deno.test("a rollback of any kind frees the names of the transaction's temporary
 
 Deno.test("a session that closes during a call commits nothing, and stays closed", async () => {
   for (
-    const [call, sql] of [["begin write", "BEGIN IMMEDIATE"], [`run ${WRITE}`, `BEGIN; ${WRITE}`], [
-      "commit",
-      "BEGIN; COMMIT",
-    ]]
+    const [call, sql] of [
+      ["begin write", "BEGIN IMMEDIATE"],
+      [`run ${WRITE}`, `BEGIN; ${WRITE}`],
+      ["commit", "BEGIN; COMMIT"],
+    ]
   ) {
     const { node, session, run } = recordedSession();
     node.before(call!, () => session.close().then(() => call === "begin write" || Promise.reject(FAILED)));

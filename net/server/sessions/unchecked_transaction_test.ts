@@ -31,39 +31,40 @@ Deno.test("a read-committed transaction reads the latest data until its first wr
   deepStrictEqual(node.queries, [{ ...request, level: "linearizable", isDescribed: undefined }]);
   deepStrictEqual(await run(WRITE, { noWait: true }), ["begin write", `run ${WRITE}`]);
   const { database, options } = node.transaction;
-  deepStrictEqual([database, options], ["main", {
-    ...BEGIN,
-    access: "write",
-    timeoutMs: 9,
-    signal: OPTIONS.signal,
-    noWait: true,
-  }]);
+  deepStrictEqual(
+    [database, options],
+    ["main", {
+      ...BEGIN,
+      access: "write",
+      timeoutMs: 9,
+      signal: OPTIONS.signal,
+      noWait: true,
+    }],
+  );
   for (const sql of [READ, WRITE]) deepStrictEqual(await run(sql), [`run ${sql}`]);
-  deepStrictEqual([transaction.isOpen, transaction.isReadOnly, transaction.isProvisional], [
-    true,
-    false,
-    false,
-  ]);
+  deepStrictEqual(
+    [transaction.isOpen, transaction.isReadOnly, transaction.isProvisional],
+    [true, false, false],
+  );
   deepStrictEqual(node.transaction.runs.map(({ needsWriter }) => needsWriter), [true, false, true]);
   node.transaction.isProvisional = true;
   strictEqual(transaction.isProvisional, true);
   node.fail("commit", new NodeError("constraint_failed", "a deferred foreign key"));
   await rejects(transaction.commit(5), { code: "constraint_failed" });
   strictEqual(transaction.isOpen, true);
-  deepStrictEqual([await transaction.commit(6), node.transaction.commitMs, transaction.isOpen], [
-    { index: 2 },
-    6,
-    false,
-  ]);
+  deepStrictEqual(
+    [await transaction.commit(6), node.transaction.commitMs, transaction.isOpen],
+    [{ index: 2 }, 6, false],
+  );
 });
 
 Deno.test("a repeatable-read transaction keeps the snapshot of its first table read until it has the lock", async () => {
   const { node, transaction, run } = open("repeatable_read");
   deepStrictEqual(await run("SELECT fromage"), ["query SELECT fromage"]);
-  deepStrictEqual([await run(READ, { isDescribed: true }), node.queries[1]?.isDescribed], [
-    [`query ${READ}`],
-    true,
-  ]);
+  deepStrictEqual(
+    [await run(READ, { isDescribed: true }), node.queries[1]?.isDescribed],
+    [[`query ${READ}`], true],
+  );
   deepStrictEqual(await run(READ), ["begin read", `run ${READ}`]);
   node.fail("begin write", new NodeError("timeout", "locked"));
   await rejects(run(WRITE), { code: "timeout" });

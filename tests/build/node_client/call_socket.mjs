@@ -371,8 +371,8 @@ test("a script exits although fake timers were installed during its last call", 
     let path;
     const onCall = ({ transport }) => path = transport;
     const db = connect("${
-    urls[1]
-  }", { token: "${token}", database: "${NAME}", discover: false, socket: true, onCall });
+      urls[1]
+    }", { token: "${token}", database: "${NAME}", discover: false, socket: true, onCall });
     while (path !== "socket") await db.query("SELECT 1");
     const last = db.query("SELECT 1");
     const real = { setTimeout, clearTimeout };
@@ -415,8 +415,8 @@ test("a deposed leader serves no stale read", async (context) => {
   const pause = `process.kill(${processIds[leader]}, "SIGSTOP");
     const { connect } = await import("walraft");
     const db = connect("${
-    urls[(leader + 1) % 3]
-  }", { token: "${token}", database: "${NAME}", discover: false, timeoutMs: 120_000 });
+      urls[(leader + 1) % 3]
+    }", { token: "${token}", database: "${NAME}", discover: false, timeoutMs: 120_000 });
     console.log((await db.execute("UPDATE counter SET n = n + 1 RETURNING n")).rows[0].n);`;
   context.after(() => process.kill(processIds[leader], "SIGCONT"));
   const n = Number(execFileSync(process.execPath, ["--input-type=module", "-e", pause]));

@@ -46,10 +46,10 @@ async function runSequelize(port: number, database: string): Promise<Record<stri
       )
     ),
   };
-  deepStrictEqual([await User.count(), await Item.count()], [
-    ROUNDS,
-    3 * (WORKERS * ROUNDS - errors.bulkUpsert),
-  ]);
+  deepStrictEqual(
+    [await User.count(), await Item.count()],
+    [ROUNDS, 3 * (WORKERS * ROUNDS - errors.bulkUpsert)],
+  );
   await sequelize.close();
   return errors;
 }

@@ -5,8 +5,9 @@ import { run } from "../foreign_programs.ts";
 const PACKAGES = ["drizzle-kit@0.31.11", "drizzle-orm@0.45.4", "@libsql/client@0.18.0"];
 
 function schemaOf(hasChecks: boolean): string {
-  const table = (name: string): string =>
-    `export const ${name} = sqliteTable("${name}", { id: integer().primaryKey(), name: text() },
+  const table = (
+    name: string,
+  ): string => `export const ${name} = sqliteTable("${name}", { id: integer().primaryKey(), name: text() },
       () => [${hasChecks ? `check("${name}_id", sql.raw("id > 0"))` : ""}]);`;
   return `import { sql } from "drizzle-orm";
     import { check, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";

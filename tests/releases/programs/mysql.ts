@@ -7,8 +7,9 @@ const renamed = (from: string, to: string): string[] => [
     CONSTRAINT ${from}_chk_1 CHECK (author > 0))`,
   `RENAME TABLE ${from} TO ${to}`,
 ];
-const keysOf = (table: string): string =>
-  `SELECT COLUMN_NAME, CONSTRAINT_NAME FROM information_schema.KEY_COLUMN_USAGE
+const keysOf = (
+  table: string,
+): string => `SELECT COLUMN_NAME, CONSTRAINT_NAME FROM information_schema.KEY_COLUMN_USAGE
     WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '${table}' ORDER BY 1`;
 
 export const MYSQL_PROGRAMS: readonly Program[] = [

@@ -29,10 +29,10 @@ async function store(machine: DirectoryMachine, snapshot: Snapshot) {
 }
 
 for (
-  const [side, snapshot] of [["wal", withUncommitted(UPDATED)], [
-    "journal",
-    snapshotsAfter([TABLE + UNFINISHED])[0]!,
-  ]] as const
+  const [side, snapshot] of [
+    ["wal", withUncommitted(UPDATED)],
+    ["journal", snapshotsAfter([TABLE + UNFINISHED])[0]!],
+  ] as const
 ) {
   Deno.test(`an upload rejects a replaced database next to the former one's ${side}`, () =>
     withMachines(async (a) => {

@@ -146,12 +146,14 @@ async function findMatches(
       continue;
     }
     if (typeOf(row) === "file") claims.push({ path, row, known: known.get(row.inode) });
-    else {matches.push([
+    else {
+      matches.push([
         path,
         status,
         row,
         typeOf(row) === "symlink" ? ChunkHashes.ofLink(disk, path) : new ChunkHashes(),
-      ]);}
+      ]);
+    }
   }
   for await (const { path, status, row, hashes, differing } of check.verdicts(claims, "any difference")) {
     const scanned = changes.get(path);

@@ -23,8 +23,8 @@ import { JOURNAL_MAGIC } from "../../sqlite_format/journal_format.ts";
 function randomCrash(random: SeededRandom): Snapshot {
   const settings = `PRAGMA page_size = ${random.pick([512, 1_024, 4_096])};
     PRAGMA auto_vacuum = ${random.pick(["NONE", "FULL"])}; PRAGMA synchronous = ${
-    random.pick(["OFF", "FULL"])
-  };
+      random.pick(["OFF", "FULL"])
+    };
     PRAGMA journal_mode = ${random.pick(["DELETE", "PERSIST", "TRUNCATE"])};`;
   const more = random.pick(["", "DELETE FROM t WHERE n % 2", "INSERT INTO t SELECT * FROM t"]);
   const snapshot = snapshotsAfter([`${settings} ${TABLE} UPDATE t SET n = -n; ${UNFINISHED} ${more}`])[0]!;

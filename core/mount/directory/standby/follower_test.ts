@@ -54,10 +54,10 @@ Deno.test("a standby downloads only changed chunks, and keeps renamed files", ()
     await b.follow();
     strictEqual(b.disk.status("moved")!.modifiedNs, a.disk.status("moved")!.modifiedNs);
     deepStrictEqual([b.downloaded - LARGE.length, b.kept], [2 * CHUNK_BYTES, { "dir/own.log": "log" }]);
-    deepStrictEqual([b.directory.request.position, b.directory.request.setAside], [
-      a.lease!.report!().position,
-      1,
-    ]);
+    deepStrictEqual(
+      [b.directory.request.position, b.directory.request.setAside],
+      [a.lease!.report!().position, 1],
+    );
   }));
 
 Deno.test("a crash's leftovers are set aside and reported, and after a power loss even those with an old stamp", () =>
@@ -90,11 +90,14 @@ Deno.test("a crash's leftovers are set aside and reported, and after a power los
     a.disk.bootId = "rebooted";
     await a.sleep(10);
     await a.mount();
-    deepStrictEqual([a.disk.text("hidden"), a.kept], ["old", {
-      added: "new",
-      changed: "new",
-      hidden: "new",
-    }]);
+    deepStrictEqual(
+      [a.disk.text("hidden"), a.kept],
+      ["old", {
+        added: "new",
+        changed: "new",
+        hidden: "new",
+      }],
+    );
   }));
 
 Deno.test("a change underneath a standby is set aside, even during its download", () =>
@@ -125,11 +128,10 @@ Deno.test("a change underneath a standby is set aside, even during its download"
     await b.follow();
     await b.unmounted.put("idle", "edited");
     await b.own();
-    deepStrictEqual([b.kept, b.disk.text("large") === LARGE, b.disk.text("idle")], [
-      { idle: "edited", large: "edited" },
-      true,
-      "1",
-    ]);
+    deepStrictEqual(
+      [b.kept, b.disk.text("large") === LARGE, b.disk.text("idle")],
+      [{ idle: "edited", large: "edited" }, true, "1"],
+    );
   }));
 
 Deno.test("a standby with a full disk reports it once, and continues when there is space", () =>

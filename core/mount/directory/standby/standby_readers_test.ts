@@ -235,10 +235,10 @@ Deno.test("a reader sees the pages of a hot journal, and a new change counter fo
     const first = await read(before);
     deepStrictEqual([first, view.overlay !== undefined], [before!["app.db"], false]);
     const second = await read(during);
-    deepStrictEqual([second.subarray(100), view.overlay !== undefined], [
-      after!["app.db"]!.subarray(100),
-      true,
-    ]);
+    deepStrictEqual(
+      [second.subarray(100), view.overlay !== undefined],
+      [after!["app.db"]!.subarray(100), true],
+    );
     strictEqual(before!["app.db"]![27], after!["app.db"]![27]);
     notStrictEqual(second[27], first[27]);
     strictEqual(second[27], second[95]);

@@ -174,8 +174,8 @@ export class StoredTree {
       FROM wanted
       UNION ALL SELECT * FROM (
         SELECT name, inode, c.version${
-        ", NULL".repeat(FILE_COLUMN_COUNT - 3)
-      }, ${number}, checksum, data, NULL
+          ", NULL".repeat(FILE_COLUMN_COUNT - 3)
+        }, ${number}, checksum, data, NULL
         FROM wanted CROSS JOIN chunks c WHERE ${isOwn} AND c.version > known LIMIT ${SNAPSHOT_CHUNKS_MAX})`;
     type Row = StoredRow & Omit<Chunk, "number"> & {
       readonly number: number | null;

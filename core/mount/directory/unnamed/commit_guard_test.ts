@@ -86,10 +86,12 @@ Deno.test("the end of a journal waits, unless the journal is excluded or could n
     for (const end of ends) {
       const results = [];
       for (
-        const [path, content] of [["db-journal", JOURNAL], ["db-journal", "text"], ["copy", JOURNAL], [
-          "tmp-journal",
-          JOURNAL,
-        ]] as const
+        const [path, content] of [
+          ["db-journal", JOURNAL],
+          ["db-journal", "text"],
+          ["copy", JOURNAL],
+          ["tmp-journal", JOURNAL],
+        ] as const
       ) {
         await files.put(path, content);
         results.push(await waits(files, () => end(path)));

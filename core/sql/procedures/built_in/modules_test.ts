@@ -57,10 +57,10 @@ Deno.test("modules.deploy continues a client's migrations and rejects a modified
     applied: number;
   };
   assert.equal(applied, 1);
-  assert.deepEqual(await database.rows("SELECT number, sql FROM applied_migration"), [[1, ITEM], [
-    2,
-    COLOUR,
-  ]]);
+  assert.deepEqual(await database.rows("SELECT number, sql FROM applied_migration"), [
+    [1, ITEM],
+    [2, COLOUR],
+  ]);
   const { code, message, details } = errorOf(() =>
     call(database, "deploy", withMigrations(migration(ITEM), migration("DROP TABLE item")))
   );
@@ -93,9 +93,10 @@ Deno.test("module migrations run under the same policy as user statements", asyn
   const rejection = errorOf(() =>
     call(database, "deploy", withMigrations(migration(ITEM, "CREATE TABLE walraft_jobs(a)")))
   );
-  assert.deepEqual([rejection.code, rejection.details.migration, rejection.details.statement_index], [
-    ...["statement_refused", 1, 1],
-  ]);
+  assert.deepEqual(
+    [rejection.code, rejection.details.migration, rejection.details.statement_index],
+    [...["statement_refused", 1, 1]],
+  );
   assert.deepEqual(await database.rows("SELECT name FROM sqlite_schema"), []);
   // Rebuild a table as drizzle-kit does. If foreign keys stayed on, dropping the old table would delete the
   // rows that reference it.

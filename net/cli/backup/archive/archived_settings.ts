@@ -75,8 +75,8 @@ export async function copySettings(
     rows.push({
       sql: `WITH archived (${columns}) AS (VALUES (${values}))
         INSERT OR ${
-        replace ? "REPLACE" : "IGNORE"
-      } INTO ${table} (${columns}) SELECT * FROM archived ${filter}`,
+          replace ? "REPLACE" : "IGNORE"
+        } INTO ${table} (${columns}) SELECT * FROM archived ${filter}`,
       params,
     });
     if (++count % ROWS_PER_BATCH[table] === 0) await send(rows.splice(0));

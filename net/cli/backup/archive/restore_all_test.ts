@@ -100,11 +100,10 @@ scene("resumes after an unknown outcome, and restores the settings only at the e
   recover();
   strictEqual(await scene.restoreAll({ replace: true }), 0);
   match(context.output.out, /1 restored, 1 already present, 1 dropped\n[^]*has no archive/);
-  deepStrictEqual([await scene.valueIn("blog"), await scene.valueIn("shop"), await state()], [
-    "newer",
-    "second",
-    [1, false],
-  ]);
+  deepStrictEqual(
+    [await scene.valueIn("blog"), await scene.valueIn("shop"), await state()],
+    ["newer", "second", [1, false]],
+  );
   ok((await client.cluster()).commitIndex > 2 ** 40);
 });
 
@@ -140,10 +139,10 @@ scene("overwrites existing or concurrent writes only with --replace", async (sce
   await rejects(scene.restoreAll(), /Not restored: shop\./);
   await scene.client.setQuota("shop", { sizeBytes: 2_000_000 });
   strictEqual(await scene.restoreAll({ skip: ["shop"] }), 0);
-  deepStrictEqual([await scene.valueIn("shop"), (await scene.client.quotas())[0]?.sizeBytes], [
-    "own",
-    2_000_000,
-  ]);
+  deepStrictEqual(
+    [await scene.valueIn("shop"), (await scene.client.quotas())[0]?.sizeBytes],
+    ["own", 2_000_000],
+  );
   strictEqual(await scene.restoreOne("shop", "shop", true), 0);
   strictEqual(await scene.valueIn("shop"), "second");
 });

@@ -86,10 +86,13 @@ Deno.test("concurrent calls share a message, end in any order, and only they kee
   const text = new TextEncoder().encode(resultOf("é"));
   s.reply([EntryKind.part, 1, 200, text.subarray(0, -5)], [EntryKind.response, 1, 200, text.subarray(-5)]);
   equal(await calls[0], "é");
-  deepStrictEqual([s.wire.keepsProcessAlive, s.runtime.timerCount, s.paths()], [false, 0, [
-    "socket",
-    "socket",
-  ]]);
+  deepStrictEqual(
+    [s.wire.keepsProcessAlive, s.runtime.timerCount, s.paths()],
+    [false, 0, [
+      "socket",
+      "socket",
+    ]],
+  );
 });
 
 Deno.test("a token is sent when it changes, also from a token function", async () => {
@@ -272,10 +275,10 @@ Deno.test("a silent socket is abandoned after a ping, even if the node responds 
   deepStrictEqual(s.sent.controls, [[Opcode.ping]]);
   s.socket.onData(frameOf(Opcode.ping, [7]));
   await s.advance(3_750);
-  deepStrictEqual([s.sent.controls.slice(1), s.connection.isClosed], [
-    [[Opcode.pong, 7], [Opcode.ping]],
-    false,
-  ]);
+  deepStrictEqual(
+    [s.sent.controls.slice(1), s.connection.isClosed],
+    [[[Opcode.pong, 7], [Opcode.ping]], false],
+  );
   await s.advance(250);
   await failure;
   equal(s.runtime.timerCount, 0);

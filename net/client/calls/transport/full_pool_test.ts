@@ -46,9 +46,12 @@ Deno.test("a probe gets its own connection only if a call to its node occupies t
   let responses = 0;
   const probe = (): boolean => probeBesidePool(origin, new AbortController().signal, () => responses++);
   equal(probe(), false);
-  const requests = [{ completed: true }, { origin: "http://other" }, { path: "/livez" }, {
-    origin: new URL(origin),
-  }];
+  const requests = [
+    { completed: true },
+    { origin: "http://other" },
+    { path: "/livez" },
+    { origin: new URL(origin) },
+  ];
   deepStrictEqual(requests.map((request) => (send(request), probe())), [false, false, false, true]);
   channels.channel("undici:client:sendHeaders").publish({ socket: {}, request: {} });
   await once(socket.destroy(), "close", deadline);

@@ -80,11 +80,10 @@ Deno.test("NodePool opens only in a version of Node.js whose undici is known", (
   try {
     equal(opens("8.0.0", Object), false);
     Reflect.deleteProperty(globalThis, "Deno");
-    deepStrictEqual([opens("8.0.0", Object), opens("80.0.0", Object), opens("7.0.0", Object)], [
-      true,
-      false,
-      false,
-    ]);
+    deepStrictEqual(
+      [opens("8.0.0", Object), opens("80.0.0", Object), opens("7.0.0", Object)],
+      [true, false, false],
+    );
   } finally {
     names.forEach((name, at) => Object.defineProperty(globalThis, name, descriptors[at]!));
   }

@@ -127,12 +127,14 @@ Deno.test("TextEncoder, TextDecoder, atob and btoa match the browser versions", 
     assert.deepEqual(new own.TextEncoder().encode(text), bytes);
     assert.equal(new own.TextDecoder().decode(bytes), new TextDecoder().decode(bytes));
   }
-  const broken = [[0xc0, 0x80], [0xe2, 0x82], [0xf0, 0x9f, 0x98, 0x41], [0xed, 0xa0, 0x80], [0xff, 0x41], [
-    0xf4,
-    0x90,
-    0x80,
-    0x80,
-  ]];
+  const broken = [
+    [0xc0, 0x80],
+    [0xe2, 0x82],
+    [0xf0, 0x9f, 0x98, 0x41],
+    [0xed, 0xa0, 0x80],
+    [0xff, 0x41],
+    [0xf4, 0x90, 0x80, 0x80],
+  ];
   for (const bytes of broken.map((each) => new Uint8Array(each))) {
     assert.equal(new own.TextDecoder().decode(bytes), new TextDecoder().decode(bytes));
     assert.throws(() => new own.TextDecoder("utf-8", { fatal: true }).decode(bytes), TypeError);

@@ -25,9 +25,10 @@ Deno.test("a crash of the worker ends a blocking command", () =>
   withCrashingThread((thread) => assert.match(thread.finish(1, OPEN)!.error.message, /Broken/)));
 
 Deno.test("concurrent tests open databases while others run procedures", async () => {
-  const m = procedures({ add: (db) => db.run("INSERT INTO t VALUES (1)").changes }, {
-    migrations: ["CREATE TABLE t (x)"],
-  });
+  const m = procedures(
+    { add: (db) => db.run("INSERT INTO t VALUES (1)").changes },
+    { migrations: ["CREATE TABLE t (x)"] },
+  );
   await Promise.all([1, 2, 3].map(async (count) => {
     for (let round = 0; round < 3; round++) {
       const db = local({ m });

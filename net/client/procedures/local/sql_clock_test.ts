@@ -5,15 +5,18 @@ const DAY_S = 86_400;
 
 Deno.test("advance() moves the current time in functions, defaults, triggers and timers", async () => {
   const db = local({
-    m: procedures({ tick: (db) => void db.run("INSERT INTO tick VALUES (unixepoch())") }, {
-      migrations: [
-        `CREATE TABLE tick(at);
+    m: procedures(
+      { tick: (db) => void db.run("INSERT INTO tick VALUES (unixepoch())") },
+      {
+        migrations: [
+          `CREATE TABLE tick(at);
         CREATE TABLE t(a DEFAULT CURRENT_TIMESTAMP, b DEFAULT (unixepoch()), c, day AS (date(a)));
         CREATE INDEX by_time ON t(unixepoch(a));
         CREATE TRIGGER stamp AFTER INSERT ON t BEGIN UPDATE t SET c = julianday('now'); END`,
-      ],
-      timers: { tick: { every: "1d" } },
-    }),
+        ],
+        timers: { tick: { every: "1d" } },
+      },
+    ),
   });
   const beganS = Math.floor(Date.now() / 1_000);
   await db.advance("10d");

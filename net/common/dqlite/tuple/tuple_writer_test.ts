@@ -47,10 +47,13 @@ Deno.test("TupleWriter.u64() accepts only unsigned 64-bit integers", () => {
 });
 
 Deno.test("TupleWriter terminates a string with NUL and pads it to a whole word", () => {
-  const cases = [["", 8], ["1234567", 8], ["12345678", 16], ["é".repeat(4), 16], [
-    "é".repeat(20),
-    48,
-  ]] as const;
+  const cases = [
+    ["", 8],
+    ["1234567", 8],
+    ["12345678", 16],
+    ["é".repeat(4), 16],
+    ["é".repeat(20), 48],
+  ] as const;
   for (const [text, bytes] of cases) {
     const hex = written((writer) => writer.text(text));
     equal(hex, new TextEncoder().encode(text).toHex().padEnd(bytes * 2, "0"));

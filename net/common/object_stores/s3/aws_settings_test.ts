@@ -64,12 +64,10 @@ Deno.test("readAwsSettings() prefers environment variables and never mixes keys 
   const keys = { AWS_ACCESS_KEY_ID: "mine", AWS_SECRET_ACCESS_KEY: "own" };
   const rest = { AWS_REGION: "", AWS_DEFAULT_REGION: "us-west-1", AWS_ENDPOINT_URL: "http://127.0.0.1:9000" };
   const { accessKeyId, sessionToken, region, endpoint } = read({ AWS_PROFILE: "backup", ...keys, ...rest });
-  assert.deepEqual([accessKeyId, sessionToken, region, endpoint], [
-    "mine",
-    undefined,
-    "us-west-1",
-    "http://127.0.0.1:9000",
-  ]);
+  assert.deepEqual(
+    [accessKeyId, sessionToken, region, endpoint],
+    ["mine", undefined, "us-west-1", "http://127.0.0.1:9000"],
+  );
   assert.equal(read({ AWS_ACCESS_KEY_ID: "alone" }).accessKeyId, "usual");
 });
 

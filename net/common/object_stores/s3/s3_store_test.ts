@@ -374,10 +374,12 @@ Deno.test("S3Store takes a 404 for a missing object only if the store says so", 
 });
 
 Deno.test("S3Store retries any rejected request once if its key ID or secret has changed", async () => {
-  const rejections = [[401, "Unauthorized"], [403, "SignatureDoesNotMatch"], [403, "AccessDenied"], [
-    400,
-    "ExpiredToken",
-  ]] as const;
+  const rejections = [
+    [401, "Unauthorized"],
+    [403, "SignatureDoesNotMatch"],
+    [403, "AccessDenied"],
+    [400, "ExpiredToken"],
+  ] as const;
   for (const [status, code] of rejections) {
     let keys = KEYS;
     let count = 0;
@@ -387,10 +389,11 @@ Deno.test("S3Store retries any rejected request once if its key ID or secret has
     });
     const store = new S3Store("bucket", "a", () => ({ ...fixture.settings, ...keys }), fixture.deps);
     for (
-      const [change, expected] of [[{}, 1], [{ accessKeyId: "new" }, 2], [
-        { secretAccessKey: "new" },
-        2,
-      ]] as const
+      const [change, expected] of [
+        [{}, 1],
+        [{ accessKeyId: "new" }, 2],
+        [{ secretAccessKey: "new" }, 2],
+      ] as const
     ) {
       keys = { ...keys, ...change };
       count = 0;

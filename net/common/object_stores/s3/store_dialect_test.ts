@@ -25,10 +25,11 @@ function mock(respond: (request: Request, body: Uint8Array) => Response, accessK
   };
   const clock = new ManualClock();
   const open = (encryption?: ArchiveEncryption) =>
-    openStore("s3://bucket", { clock, random: new SeededRandom(1), encryption }, {
-      variable: (name) => variables[name],
-      readFile: () => undefined,
-    });
+    openStore(
+      "s3://bucket",
+      { clock, random: new SeededRandom(1), encryption },
+      { variable: (name) => variables[name], readFile: () => undefined },
+    );
   return { open, clock, [Symbol.asyncDispose]: () => server.shutdown() };
 }
 

@@ -16,16 +16,16 @@ export interface QueueEntry {
 }
 
 /** The row with the lowest `position` for a name holds that lock. */
-const createSql = (table: string): string =>
-  `CREATE TABLE IF NOT EXISTS ${table} (position INTEGER PRIMARY KEY, name TEXT NOT NULL,
+const createSql = (
+  table: string,
+): string => `CREATE TABLE IF NOT EXISTS ${table} (position INTEGER PRIMARY KEY, name TEXT NOT NULL,
   node INTEGER NOT NULL, process TEXT NOT NULL, ticket INTEGER NOT NULL, connection INTEGER NOT NULL,
   expires_ms INTEGER NOT NULL, UNIQUE (process, ticket)) STRICT`;
 const NOW = "CAST(unixepoch('subsec') * 1000 AS INTEGER)";
 const firstTicketsSql = (table: string): string =>
   `SELECT ticket FROM (SELECT min(position), process, ticket FROM ${table} GROUP BY name) WHERE process = ?`;
 /** Lists each waiting entry, oldest first, with its connection and the connection that holds the lock. */
-const waitsSql = (table: string): string =>
-  `WITH holder AS MATERIALIZED
+const waitsSql = (table: string): string => `WITH holder AS MATERIALIZED
     (SELECT min(position) AS position, name, process, connection FROM ${table} GROUP BY name)
   SELECT w.process || w.connection, holder.process || holder.connection, iif(w.process = ?, w.ticket, NULL)
   FROM ${table} w JOIN holder USING (name) WHERE w.position > holder.position ORDER BY w.position`;
@@ -59,18 +59,22 @@ export class LockQueues {
       entries.map(({ ticket, name, connectionId, count }) => [ticket, name, connectionId, count]),
     );
     const own = [this.#node.nodeId, this.#process, list];
-    const statements = [{ sql: createSql(this.#table), parameters: [] }, {
-      sql: `DELETE FROM ${this.#table} WHERE expires_ms < ${NOW} OR node = ?1 AND
+    const statements = [
+      { sql: createSql(this.#table), parameters: [] },
+      {
+        sql: `DELETE FROM ${this.#table} WHERE expires_ms < ${NOW} OR node = ?1 AND
         (process <> ?2 OR ticket <= ?4 AND ticket NOT IN (SELECT value ->> 0 FROM json_each(?3)))`,
-      parameters: [...own, lastTicket],
-    }, {
-      sql:
-        `INSERT INTO ${this.#table} SELECT NULL, value ->> 1, ?1, ?2, value ->> 0, value ->> 2, ${NOW} + ${ENTRY_MS}
+        parameters: [...own, lastTicket],
+      },
+      {
+        sql:
+          `INSERT INTO ${this.#table} SELECT NULL, value ->> 1, ?1, ?2, value ->> 0, value ->> 2, ${NOW} + ${ENTRY_MS}
         FROM json_each(?3)
         WHERE value ->> 3 = 0 OR value ->> 0 IN (SELECT ticket FROM ${this.#table} WHERE process = ?2)
         ON CONFLICT DO UPDATE SET expires_ms = excluded.expires_ms`,
-      parameters: own,
-    }];
+        parameters: own,
+      },
+    ];
     const write = async (): Promise<void> =>
       void await this.#node.write({ ...REQUEST, kind: "batch", statements });
     await write().catch(async (error) => {

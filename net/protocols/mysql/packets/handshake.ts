@@ -60,10 +60,11 @@ export interface Login {
   readonly isMysqldump8?: boolean;
 }
 
-const EXACT_COLLATIONS: ReadonlyMap<number, string> = new Map([[46, "utf8mb4_bin"], [63, "binary"], [
-  83,
-  "utf8mb3_bin",
-]]);
+const EXACT_COLLATIONS: ReadonlyMap<number, string> = new Map([
+  [46, "utf8mb4_bin"],
+  [63, "binary"],
+  [83, "utf8mb3_bin"],
+]);
 
 /** @throws MysqlFailure */
 export function readLogin(payload: Uint8Array): Login {

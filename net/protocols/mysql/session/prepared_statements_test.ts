@@ -39,9 +39,12 @@ Deno.test("a long parameter arrives whole or fails its execution, and its memory
   for (const chunk of ["a", "b"]) send(chunk);
   deepStrictEqual([execute(), execute()], [["ab"], ["v"]]);
   for (
-    const [bytes, error] of [[10_000, { code: "queue_full" }], [LIMITS.valueBytesMax, {
-      number: 1153,
-    }]] as const
+    const [bytes, error] of [
+      [10_000, { code: "queue_full" }],
+      [LIMITS.valueBytesMax, {
+        number: 1153,
+      }],
+    ] as const
   ) {
     for (const chunk of ["a", Buffer.alloc(bytes), "b"]) send(chunk);
     strictEqual(memory.kept.bytes, idleBytes);

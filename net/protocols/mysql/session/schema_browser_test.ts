@@ -13,11 +13,10 @@ Deno.test("a listing skips a dropped database, but fails rather than omit an una
   await a.expect(TABLES, "main|shop");
   await a.expect(`${TABLES}, t WHERE TABLE_SCHEMA = 'shop'`, 1235);
   for (
-    const [code, tables, processes] of [["database_not_found", "main", "1"], [
-      "no_leader",
-      1290,
-      1290,
-    ]] as const
+    const [code, tables, processes] of [
+      ["database_not_found", "main", "1"],
+      ["no_leader", 1290, 1290],
+    ] as const
   ) {
     const fail = (): Promise<never> => Promise.reject(new NodeError(code, "Failed"));
     sessions.faults.query = (request) =>

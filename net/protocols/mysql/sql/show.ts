@@ -43,14 +43,18 @@ const ofTable = ({ table, system, isTemporary }: Named): string =>
       : `information_schema.${system}`
   } LIMIT 0) IS NULL`;
 
-const COLUMNS = ({ isFull, ...named }: Named): string =>
-  `SELECT COLUMN_NAME AS Field, COLUMN_TYPE AS Type, ${isFull ? "COLLATION_NAME AS Collation, " : ""}
+const COLUMNS = (
+  { isFull, ...named }: Named,
+): string => `SELECT COLUMN_NAME AS Field, COLUMN_TYPE AS Type, ${
+  isFull ? "COLLATION_NAME AS Collation, " : ""
+}
     IS_NULLABLE AS "Null", COLUMN_KEY AS "Key", COLUMN_DEFAULT AS "Default", EXTRA AS Extra
     ${isFull ? ", PRIVILEGES AS Privileges, COLUMN_COMMENT AS Comment" : ""}
   FROM information_schema.COLUMNS WHERE ${ofTable({ isFull, ...named })} ORDER BY ORDINAL_POSITION`;
 
-const INDEXES = (named: Named): string =>
-  `SELECT TABLE_NAME AS "Table", NON_UNIQUE AS Non_unique, INDEX_NAME AS Key_name, SEQ_IN_INDEX AS Seq_in_index,
+const INDEXES = (
+  named: Named,
+): string => `SELECT TABLE_NAME AS "Table", NON_UNIQUE AS Non_unique, INDEX_NAME AS Key_name, SEQ_IN_INDEX AS Seq_in_index,
     COLUMN_NAME AS Column_name, COLLATION AS Collation, CARDINALITY AS Cardinality, SUB_PART AS Sub_part,
     PACKED AS Packed, NULLABLE AS "Null", INDEX_TYPE AS Index_type, COMMENT AS Comment,
     INDEX_COMMENT AS Index_comment, IS_VISIBLE AS Visible, EXPRESSION AS Expression
@@ -84,26 +88,29 @@ const KEY_PARTS = `group_concat(coalesce(${inTicks("COLUMN_NAME")} || coalesce('
   '(' || EXPRESSION || ')') || iif(COLLATION = 'D', ' DESC', ''), ',' ORDER BY SEQ_IN_INDEX)`;
 
 /** Emits one line per column and key, the format that SQLAlchemy and JDBC drivers parse. */
-const CREATE_TABLE = (named: Named): string =>
-  `SELECT ${quoted(named.table)} AS "Table", 'CREATE ${named.isTemporary ? "TEMPORARY " : ""}TABLE ' || ${
-    inTicks(quoted(named.table))
-  } || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
+const CREATE_TABLE = (
+  named: Named,
+): string => `SELECT ${quoted(named.table)} AS "Table", 'CREATE ${
+  named.isTemporary ? "TEMPORARY " : ""
+}TABLE ' || ${
+  inTicks(quoted(named.table))
+} || ' (' || char(10) || group_concat(line, ',' || char(10) ORDER BY rank)
       || char(10) || ') ENGINE=${ENGINE}' || coalesce((SELECT ' AUTO_INCREMENT=' || AUTO_INCREMENT FROM information_schema.TABLES
         WHERE TABLE_NAME = ${quoted(named.table)}), '') || ' DEFAULT CHARSET='
       || coalesce(${
-    declared(named, "''", "substr(name, 1, instr(name, '_') - 1) || ' COLLATE=' || name")
-  }, 'utf8mb4')
+        declared(named, "''", "substr(name, 1, instr(name, '_') - 1) || ' COLLATE=' || name")
+      }, 'utf8mb4')
       || iif(${IS_EXACT(named)}, ' COLLATE=${EXACT_COLLATION}', '')
       || coalesce((SELECT ${commented(" COMMENT=", "TABLE_COMMENT")} FROM information_schema.TABLES
         WHERE TABLE_NAME = ${quoted(named.table)}), '') AS "Create Table"
   FROM (
     SELECT ORDINAL_POSITION AS rank, '  ' || ${inTicks("COLUMN_NAME")} || ' ' || ${
-    escaped("COLUMN_TYPE")
-  } || coalesce(${
-    declared(named, "COLUMN_NAME", "' COLLATE ' || name")
-  }, iif(COLLATION_NAME = '${EXACT_COLLATION}' OR COLLATION_NAME NOT NULL AND ${
-    IS_EXACT(named)
-  }, ' COLLATE ' || iif(COLLATION_NAME = '${EXACT_COLLATION}', COLLATION_NAME, '${COLLATION_NAMES.unicode}'), ''))
+      escaped("COLUMN_TYPE")
+    } || coalesce(${
+      declared(named, "COLUMN_NAME", "' COLLATE ' || name")
+    }, iif(COLLATION_NAME = '${EXACT_COLLATION}' OR COLLATION_NAME NOT NULL AND ${
+      IS_EXACT(named)
+    }, ' COLLATE ' || iif(COLLATION_NAME = '${EXACT_COLLATION}', COLLATION_NAME, '${COLLATION_NAMES.unicode}'), ''))
       || iif(GENERATION_EXPRESSION = '', '', ' GENERATED ALWAYS AS (' || GENERATION_EXPRESSION || ') ' || substr(EXTRA, 1, instr(EXTRA, ' ') - 1))
       || iif(IS_NULLABLE = 'NO', ' NOT NULL', '')
       || CASE WHEN COLUMN_DEFAULT IS NULL THEN
@@ -121,41 +128,43 @@ const CREATE_TABLE = (named: Named): string =>
     UNION ALL SELECT iif(INDEX_NAME = 'PRIMARY', 10000, 10001 + NON_UNIQUE), '  '
       || CASE WHEN INDEX_NAME = 'PRIMARY' THEN 'PRIMARY KEY'
         ELSE iif(INDEX_TYPE = 'FULLTEXT', 'FULLTEXT ', iif(NON_UNIQUE, '', 'UNIQUE ')) || 'KEY ' || ${
-    inTicks("INDEX_NAME")
-  } END
+          inTicks("INDEX_NAME")
+        } END
       || ' (' || ${KEY_PARTS} || ')' || ${commented(" COMMENT ", "INDEX_COMMENT")}
       || coalesce((SELECT ' /*!50100 WITH PARSER ' || ${
-    inTicks("nullif(parser, '')")
-  } || ' */' FROM key_parsers
+        inTicks("nullif(parser, '')")
+      } || ' */' FROM key_parsers
         WHERE INDEX_TYPE = 'FULLTEXT' AND name = TABLE_NAME || '.' || INDEX_NAME), '')
     FROM information_schema.STATISTICS WHERE TABLE_NAME = ${quoted(named.table)} GROUP BY INDEX_NAME
     UNION ALL SELECT 10003, '  CONSTRAINT ' || ${
-    inTicks("k.CONSTRAINT_NAME")
-  } || ' FOREIGN KEY (' || ${NAMES} ORDINAL_POSITION)
+      inTicks("k.CONSTRAINT_NAME")
+    } || ' FOREIGN KEY (' || ${NAMES} ORDINAL_POSITION)
       || ') REFERENCES ' || ${inTicks("k.REFERENCED_TABLE_NAME")} || ' (' || group_concat(${
-    inTicks("REFERENCED_COLUMN_NAME")
-  }, ',' ORDER BY ORDINAL_POSITION)
+        inTicks("REFERENCED_COLUMN_NAME")
+      }, ',' ORDER BY ORDINAL_POSITION)
       || ')' || iif(DELETE_RULE = 'NO ACTION', '', ' ON DELETE ' || DELETE_RULE) || iif(UPDATE_RULE = 'NO ACTION', '', ' ON UPDATE ' || UPDATE_RULE)
     FROM information_schema.KEY_COLUMN_USAGE k JOIN information_schema.REFERENTIAL_CONSTRAINTS r
       ON r.CONSTRAINT_NAME = k.CONSTRAINT_NAME AND r.TABLE_NAME = ${quoted(named.table)}
     WHERE k.TABLE_NAME = ${quoted(named.table)} GROUP BY k.CONSTRAINT_NAME
     UNION ALL SELECT 10004, '  CONSTRAINT ' || ${inTicks("CONSTRAINT_NAME")} || ' CHECK ' || CHECK_CLAUSE
     FROM information_schema.CHECK_CONSTRAINTS WHERE TABLE_NAME = ${
-    quoted(named.table)
-  } AND CHECK_CLAUSE IS NOT NULL)`;
+      quoted(named.table)
+    } AND CHECK_CLAUSE IS NOT NULL)`;
 
-const VIEW_TEXT = ({ table }: Named): string =>
-  `(SELECT 'CREATE ALGORITHM=UNDEFINED VIEW ' || ${
-    inTicks("TABLE_NAME")
-  } || coalesce((SELECT ' (' || group_concat(${inTicks("c.name")}, ',') || ')'
+const VIEW_TEXT = (
+  { table }: Named,
+): string => `(SELECT 'CREATE ALGORITHM=UNDEFINED VIEW ' || ${
+  inTicks("TABLE_NAME")
+} || coalesce((SELECT ' (' || group_concat(${inTicks("c.name")}, ',') || ')'
       FROM main.sqlite_schema s JOIN pragma_table_info(s.name) c
       WHERE s.name = TABLE_NAME AND instr(s.sql, ') AS ') = instr(s.sql, ' AS ') - 1), '') || ' AS ' || VIEW_DEFINITION
     FROM information_schema.VIEWS WHERE TABLE_NAME = ${quoted(table)})`;
 
-const CREATE_VIEW = (named: Named): string =>
-  `SELECT TABLE_NAME AS View, ${
-    VIEW_TEXT(named)
-  } AS "Create View", CHARACTER_SET_CLIENT AS character_set_client,
+const CREATE_VIEW = (
+  named: Named,
+): string => `SELECT TABLE_NAME AS View, ${
+  VIEW_TEXT(named)
+} AS "Create View", CHARACTER_SET_CLIENT AS character_set_client,
         COLLATION_CONNECTION AS collation_connection FROM information_schema.VIEWS WHERE ${ofTable(named)}`;
 
 /** The pattern of each SHOW variant and the query that implements it. */
@@ -163,10 +172,11 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   ["(?:DATABASES|SCHEMAS)", () => `SELECT SCHEMA_NAME AS "Database" FROM information_schema.SCHEMATA`],
   [
     `TABLES${IN_DATABASE}`,
-    ({ database, isFull }) =>
-      `SELECT TABLE_NAME AS ${quotedName(`Tables_in_${database}`)}${
-        isFull ? ", TABLE_TYPE AS Table_type" : ""
-      }
+    (
+      { database, isFull },
+    ) => `SELECT TABLE_NAME AS ${quotedName(`Tables_in_${database}`)}${
+      isFull ? ", TABLE_TYPE AS Table_type" : ""
+    }
         FROM information_schema.TABLES ORDER BY TABLE_NAME`,
   ],
   [`(?:COLUMNS|FIELDS)${OF_TABLE}`, COLUMNS],
@@ -175,8 +185,9 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   [`CREATE\\s+VIEW${TABLE}`, CREATE_VIEW],
   [
     `CREATE\\s+TRIGGER${TABLE}`,
-    ({ table }) =>
-      `SELECT TRIGGER_NAME AS "Trigger", SQL_MODE AS sql_mode, (SELECT ${PREFIX}trigger_parts(sql, name, tbl_name) ->> 'statement'
+    (
+      { table },
+    ) => `SELECT TRIGGER_NAME AS "Trigger", SQL_MODE AS sql_mode, (SELECT ${PREFIX}trigger_parts(sql, name, tbl_name) ->> 'statement'
           FROM main.sqlite_schema WHERE type = 'trigger' AND name = TRIGGER_NAME) AS "SQL Original Statement",
         CHARACTER_SET_CLIENT AS character_set_client, COLLATION_CONNECTION AS collation_connection,
         DATABASE_COLLATION AS "Database Collation", CREATED AS Created
@@ -184,15 +195,13 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   ],
   [
     `CREATE\\s+(?:DATABASE|SCHEMA)(?:\\s+IF\\s+NOT\\s+EXISTS)?\\s+(?<database>${NAME})`,
-    ({ database }) =>
-      `SELECT SCHEMA_NAME AS "Database", 'CREATE DATABASE \`' || SCHEMA_NAME || '\`'
+    ({ database }) => `SELECT SCHEMA_NAME AS "Database", 'CREATE DATABASE \`' || SCHEMA_NAME || '\`'
         || ${DATABASE_COLLATION} AS "Create Database"
         FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ${quoted(database)}`,
   ],
   [
     `TABLE\\s+STATUS${IN_DATABASE}`,
-    () =>
-      `SELECT TABLE_NAME AS Name, ENGINE AS Engine, VERSION AS Version, ROW_FORMAT AS Row_format, TABLE_ROWS AS Rows,
+    () => `SELECT TABLE_NAME AS Name, ENGINE AS Engine, VERSION AS Version, ROW_FORMAT AS Row_format, TABLE_ROWS AS Rows,
         AVG_ROW_LENGTH AS Avg_row_length, DATA_LENGTH AS Data_length, MAX_DATA_LENGTH AS Max_data_length,
         INDEX_LENGTH AS Index_length, DATA_FREE AS Data_free, AUTO_INCREMENT AS Auto_increment,
         CREATE_TIME AS Create_time, UPDATE_TIME AS Update_time, CHECK_TIME AS Check_time,
@@ -201,8 +210,7 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
   ],
   [
     `TRIGGERS${IN_DATABASE}`,
-    () =>
-      `SELECT TRIGGER_NAME AS "Trigger", EVENT_MANIPULATION AS Event, EVENT_OBJECT_TABLE AS "Table",
+    () => `SELECT TRIGGER_NAME AS "Trigger", EVENT_MANIPULATION AS Event, EVENT_OBJECT_TABLE AS "Table",
         ACTION_STATEMENT AS Statement, ACTION_TIMING AS Timing, CREATED AS Created, SQL_MODE AS sql_mode,
         DEFINER AS Definer, CHARACTER_SET_CLIENT AS character_set_client, COLLATION_CONNECTION AS collation_connection,
         DATABASE_COLLATION AS "Database Collation" FROM information_schema.TRIGGERS`,

@@ -213,9 +213,10 @@ Deno.test("connection values become parameters and keep the client's column name
   strictEqual(toSqlite("SET @@session.autocommit = OFF"), "SET autocommit = OFF");
   throws(() => toSqlite("SELECT @@nonsense"), { number: 1193 });
   const { text, into, more } = new Script("SET @old = @@nonsense, time_zone = @a", FACTS).next()!;
-  deepStrictEqual([text, into, more], ["SELECT NULL", ["old"], [
-    { text: "SET time_zone = ?1", sources: [{ own: "a" }], into: undefined },
-  ]]);
+  deepStrictEqual(
+    [text, into, more],
+    ["SELECT NULL", ["old"], [{ text: "SET time_zone = ?1", sources: [{ own: "a" }], into: undefined }]],
+  );
   // Parameters are inlined for statements that never reach SQLite.
   strictEqual(
     withValues("SET a = ?2, '?1' = ?1, `?1` = ?3", ["it's", 5, null]),

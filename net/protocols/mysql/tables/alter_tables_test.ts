@@ -176,9 +176,13 @@ Deno.test("any ALTER TABLE preserves row values and dependent objects", async ()
           deepStrictEqual(await shop.database.rows("PRAGMA foreign_key_check"), [], changes.join());
           const objects =
             "SELECT name FROM sqlite_schema WHERE type IN ('table', 'trigger', 'view') AND name NOT LIKE 'sqlite%' ORDER BY 1";
-          deepStrictEqual(await shop.database.rows(objects), [["changed"], ["child"], ["ids"], ["parent"], [
-            "t",
-          ]]);
+          deepStrictEqual(await shop.database.rows(objects), [
+            ["changed"],
+            ["child"],
+            ["ids"],
+            ["parent"],
+            ["t"],
+          ]);
         }
         await shop.run("INSERT INTO t () VALUES ()").catch(() => undefined);
         const [[last]] = await shop.database.rows("SELECT max(id) FROM t") as [[number]];

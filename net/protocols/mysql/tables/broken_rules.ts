@@ -92,8 +92,9 @@ async function duplicateEntry(
     place,
     newRows,
     columns,
-    (rows) =>
-      `SELECT ${shown.join(", ")} FROM (SELECT *, row_number() OVER () AS n FROM ${rows}) AS walraft_new
+    (
+      rows,
+    ) => `SELECT ${shown.join(", ")} FROM (SELECT *, row_number() OVER () AS n FROM ${rows}) AS walraft_new
       WHERE ${values.map((sql) => `${sql} IS NOT NULL`).join(" AND ")}
       ORDER BY ${repeatsKey(key, valueOf, "n")}
         OR EXISTS (${stored} AND walraft_0 IS NOT walraft_new.id) DESC, n`,

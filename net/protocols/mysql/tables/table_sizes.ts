@@ -88,6 +88,6 @@ function sampleText(
   return `SELECT iif(count(*) < ${SAMPLE_ROWS}, count(*), ${all}), avg(in_row), avg(in_indexes)
     FROM (SELECT ${hasRowid ? "_rowid_" : 0} AS id, ${OVERHEAD_BYTES}${inRow.join("")} AS in_row,
       0${inIndexes.join("")} AS in_indexes FROM ${table} ${
-    hasRowid ? "ORDER BY 1 " : ""
-  }LIMIT ${SAMPLE_ROWS})`;
+        hasRowid ? "ORDER BY 1 " : ""
+      }LIMIT ${SAMPLE_ROWS})`;
 }

@@ -34,10 +34,11 @@ function serve(cluster: NodeCluster, id: number) {
   const { client: shared } = socketPair(runtime, { handle: app, metrics });
   const callSockets = { socketFor: () => shared, close() {} };
   const connect = (socket: boolean, token = ADMIN) =>
-    new Client("http://127.0.0.1", { socket, token, discover: false, attemptsMax: 1 }, {
-      ...runtime,
-      callSockets,
-    });
+    new Client(
+      "http://127.0.0.1",
+      { socket, token, discover: false, attemptsMax: 1 },
+      { ...runtime, callSockets },
+    );
   return { app, seen, metrics, connect, db: connect(true).database("main") };
 }
 
@@ -202,10 +203,10 @@ Deno.test(
     const read = () => db.query("SELECT * FROM t WHERE id = 2");
     for (let round = 0; round < 3; round++) {
       const { columns, types } = await read();
-      deepStrictEqual([(columns as string[]).splice(0), (types as string[]).splice(0)], [["id", "v"], [
-        "INTEGER",
-        "REAL",
-      ]]);
+      deepStrictEqual(
+        [(columns as string[]).splice(0), (types as string[]).splice(0)],
+        [["id", "v"], ["INTEGER", "REAL"]],
+      );
     }
     await db.execute("ALTER TABLE t RENAME v TO w");
     deepStrictEqual((await read()).rows, [{ id: 2, w: 0.5 }]);

@@ -48,17 +48,22 @@ function open(immediate?: HttpResponse) {
   const requests: HttpRequest[] = [];
   const resolvers: ((response: HttpResponse) => void)[] = [];
   const state = { isShed: false };
-  const headers = new Map([["host", "h"], ["authorization", "Bearer first"], [
-    "accept",
-    "text/event-stream",
-  ]]);
-  const socket = new ServedSocket(connection, { headers }, {
-    handle: (request) => (requests.push(request), immediate ?? new Promise((end) => resolvers.push(end))),
-    isShed: () => state.isShed,
-    idleMsMax: 1_000,
-    clock,
-    metrics,
-  });
+  const headers = new Map([
+    ["host", "h"],
+    ["authorization", "Bearer first"],
+    ["accept", "text/event-stream"],
+  ]);
+  const socket = new ServedSocket(
+    connection,
+    { headers },
+    {
+      handle: (request) => (requests.push(request), immediate ?? new Promise((end) => resolvers.push(end))),
+      isShed: () => state.isShed,
+      idleMsMax: 1_000,
+      clock,
+      metrics,
+    },
+  );
   const sent = new EntryLog(false);
   connection.onWrite = (bytes) => sent.push(bytes);
   const ended = socket.run();

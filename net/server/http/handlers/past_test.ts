@@ -35,13 +35,12 @@ Deno.test("a restore requires as_of and replaces a database only on request", as
   const exists = await errorOf(fixture, { ...RESTORE, target, body: '{"as_of":7}' });
   assert.deepEqual([exists.status, exists.code], [409, "database_exists"]);
   for (
-    const [body, field] of [['{"as_of":1,"keep_as":"a"}', "keep_as"], ['{"replace":true}', "as_of"], [
-      '{"as_of":"yesterday"}',
-      "as_of",
-    ], [
-      '{"as_of":1,"from":"../x"}',
-      "from",
-    ]]
+    const [body, field] of [
+      ['{"as_of":1,"keep_as":"a"}', "keep_as"],
+      ['{"replace":true}', "as_of"],
+      ['{"as_of":"yesterday"}', "as_of"],
+      ['{"as_of":1,"from":"../x"}', "from"],
+    ]
   ) {
     const error = await errorOf(fixture, { ...RESTORE, body: body! });
     assert.deepEqual([error.code, error.field], ["bad_request", field]);

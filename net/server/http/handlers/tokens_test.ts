@@ -18,10 +18,11 @@ Deno.test("a lagging node does not let a revoked administrator create, list or r
     cluster.finish(tokens.create({ role: "admin", grants: [], note: "", expiresMs: undefined }));
   const other = await create();
   for (
-    const [method, path, body] of [["POST", "", '{"role":"admin"}'], ["GET", ""], [
-      "DELETE",
-      `/${other.id}`,
-    ]] as const
+    const [method, path, body] of [
+      ["POST", "", '{"role":"admin"}'],
+      ["GET", ""],
+      ["DELETE", `/${other.id}`],
+    ] as const
   ) {
     const { id, token } = await create();
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };

@@ -85,8 +85,7 @@ const bun: AppRuntime = {
 /** No page opts out of caching. Next.js tries to prerender those that have no parameter. */
 function next(packages: string): AppRuntime {
   const readers = ["client", "transaction", "kysely", "drizzle"];
-  const page = (reader: string): string =>
-    `import { readers } from "../../counter.mjs";
+  const page = (reader: string): string => `import { readers } from "../../counter.mjs";
     export default async () => <p>{"counter=" + (await readers.${reader}()).n + ";"}</p>;`;
   return {
     packages,

@@ -22,10 +22,10 @@ Deno.test("a column reports the collation that gives it its order", async () => 
   const a = sessions.connect();
   const order = "SELECT GROUP_CONCAT(k ORDER BY k) FROM c";
   for (
-    const [options, inherited] of [["", "utf8mb4_unicode_ci"], [
-      "CHARSET latin1",
-      "latin1_swedish_ci",
-    ]] as const
+    const [options, inherited] of [
+      ["", "utf8mb4_unicode_ci"],
+      ["CHARSET latin1", "latin1_swedish_ci"],
+    ] as const
   ) {
     await a.run(
       "DROP TABLE IF EXISTS c",

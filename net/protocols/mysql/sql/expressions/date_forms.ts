@@ -28,11 +28,11 @@ function isLegacyTime({ type, column }: Value): boolean {
 /** Converts a TIME column of an unmarked table, which may hold `9:05` for `09:05:00`. Other values are unchanged. */
 export function canonicalTime(context: Context, value: Value): Value {
   if (!isLegacyTime(value) || context.isPortable) return value;
-  return convert(context, { ...value, type: TEXT }, {
-    ...TIME,
-    scale: scaleOf(value.type),
-    isCompared: true,
-  });
+  return convert(
+    context,
+    { ...value, type: TEXT },
+    { ...TIME, scale: scaleOf(value.type), isCompared: true },
+  );
 }
 
 /** Returns an expression that is the same for all forms of a date. */

@@ -23,10 +23,11 @@ Deno.test("a table from mysqldump keeps its AUTO_INCREMENT value and indexes", (
     database.prepare(`SELECT name, "unique" AS u FROM pragma_index_list('author')`).all().map((row) => ({
       ...row,
     })),
-    [{ name: "author.both", u: 0 }, { name: "author.by_name (prefixes)", u: 1 }, {
-      name: "author.by_name",
-      u: 1,
-    }],
+    [
+      { name: "author.both", u: 0 },
+      { name: "author.by_name (prefixes)", u: 1 },
+      { name: "author.by_name", u: 1 },
+    ],
   );
 });
 

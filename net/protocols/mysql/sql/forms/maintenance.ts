@@ -91,8 +91,13 @@ function messagesOf(problem: NotAnalyzed | undefined): readonly Message[] {
 function reportRows(table: Named, action: string, messages: readonly Message[]): readonly string[] {
   const { title } = table;
   const found = existsText(table);
-  const row = (type: string, sql: string, condition: string): string =>
-    `SELECT ${title} AS "Table", ${quoted(action)} AS Op, ${quoted(type)} AS Msg_type, ${sql} AS Msg_text
+  const row = (
+    type: string,
+    sql: string,
+    condition: string,
+  ): string => `SELECT ${title} AS "Table", ${quoted(action)} AS Op, ${
+    quoted(type)
+  } AS Msg_type, ${sql} AS Msg_text
       WHERE ${condition}`;
   return [
     ...messages.map(([type, sql]) => row(type, sql, found)),

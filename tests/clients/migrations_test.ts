@@ -203,7 +203,7 @@ Deno.test("frameworks can migrate their schemas", async (test) => {
 
   await test.step("Sequelize: repeated sync({ alter: true })", () => useSequelize(port));
 
-  const python = await installPython("Django==6.0.11", "PyMySQL==1.2.4");
+  const python = await installPython("Django==6.1.4", "PyMySQL==1.2.4");
   await test.step({
     name: "Django applies and reverts migrations for built-in and custom applications",
     ignore: python === undefined,

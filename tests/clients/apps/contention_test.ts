@@ -58,7 +58,7 @@ Deno.test("Django and Sequelize need no more retries with concurrent transaction
   sanitizeOps: false,
   sanitizeResources: false,
 }, async () => {
-  const python = await installPython("Django==6.0.11", "PyMySQL==1.2.4");
+  const python = await installPython("Django==6.1.4", "PyMySQL==1.2.4");
   ok(python !== undefined, "Django is installed");
   await using cluster = await startNodes();
   const port = cluster.nodes[1]!.protocolPort;

@@ -1,7 +1,9 @@
 /** MySQL protocol constants. See https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html. */
 
 /** Clients choose their queries based on this version and on whether it mentions MariaDB. */
-export const VERSION = "8.0.36-walraft";
+export const VERSION = "8.4.2-walraft";
+/** The same version, as comments such as `/*!80402` specify it. */
+export const VERSION_NUMBER = 80_402;
 
 export const Capability = {
   /** UPDATE reports the number of matched rows instead of changed rows. */

@@ -3,6 +3,7 @@
  * embed raw blobs that are not valid UTF-8. MySQL's syntax is entirely ASCII, so no decoding is needed.
  */
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
+import { VERSION_NUMBER } from "../packets/protocol.ts";
 
 /**
  * The kind determines what a token's `text` holds. For `string`, it is the unescaped value; for `blob`, the
@@ -72,8 +73,6 @@ const SPACE = /[ \t\n\r\f]+/y;
 const LINE_COMMENT = /(?:#|--(?=[\0-\x20]|$))[^\n]*/y;
 const VERSION_COMMENT = /\/\*!(\d{5,6})?/y;
 const HINTS = /\s*\/\*\+([^]*?)\*\//y;
-/** The version that the server reports, 8.0.36. */
-const VERSION_NUMBER = 80_036;
 const SPECIAL = { "'": /['\\]/g, '"': /["\\]/g };
 const ESCAPES: Readonly<Record<string, string>> = {
   "0": "\0",

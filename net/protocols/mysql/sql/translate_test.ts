@@ -149,8 +149,9 @@ Deno.test("long literals become parameters", () => {
 Deno.test("comments follow MySQL's rules, so a double minus does not start one", () => {
   strictEqual(toSqlite("SELECT 5--1 # x\n, 2 -- y"), "SELECT 5 - -1 AS `5--1`, 2");
   strictEqual(toSqlite("/*! SELECT '*', 2 */"), "SELECT '*' AS `*`, 2");
+  strictEqual(toSqlite("/*!80400 SELECT 1 */"), "SELECT 1");
   strictEqual(
-    toSqlite("SELECT /* ' */ /*!40001 SQL_NO_CACHE */ 1 /*!80037 ,2 ' */ FROM t /*! LIMIT 3 */").replace(
+    toSqlite("SELECT /* ' */ /*!40001 SQL_NO_CACHE */ 1 /*!80403 ,2 ' */ FROM t /*! LIMIT 3 */").replace(
       / +/g,
       " ",
     ),

@@ -41,24 +41,9 @@ import type {
   MountStatus,
 } from "../service/mounts.ts";
 
-/** The method names for a write. Remove after 0.14 all but the first, because only 0.13.0 sends them. */
-export const WRITE_METHODS = [
-  "write",
-  "write_for_protocol",
-  "write_since_0_2",
-  "write_since_0_3",
-  "write_existing",
-] as const;
-
-export type WriteMethod = typeof WRITE_METHODS[number];
-
-type WriteMethods = Record<
-  WriteMethod,
-  { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse }
->;
-
 /** The request and response types of each method. Every call also carries its remaining timeout. */
-export interface GroupMethods extends WriteMethods {
+export interface GroupMethods {
+  write: { request: Omit<WriteRequest, "timeoutMs">; response: WriteResponse };
   create_database: {
     request: { name: string; mustBeNew: boolean };
     response: { index: LogIndex; created: boolean };
@@ -76,12 +61,11 @@ export interface GroupMethods extends WriteMethods {
     response: LogIndex;
   };
   import_abort: { request: { databaseId: DatabaseId }; response: LogIndex };
-  /** Remove after 0.14 the response `null`, with which 0.13.0 asks for a restore while a node is down. */
-  branch: { request: BranchRequest; response: RestoreAsOfResponse | null };
+  branch: { request: BranchRequest; response: RestoreAsOfResponse };
   /** Creates a database from a template. */
-  copy_template: { request: BranchRequest; response: RestoreAsOfResponse | null };
+  copy_template: { request: BranchRequest; response: RestoreAsOfResponse };
   /** Like `copy_template`, for a database that its first use creates. */
-  copy_on_first_use: { request: FirstUseRequest; response: RestoreAsOfResponse | null };
+  copy_on_first_use: { request: FirstUseRequest; response: RestoreAsOfResponse };
   branch_state: { request: { databaseId: DatabaseId }; response: CopyState };
   /** Goes to the node that issued the ID. */
   backup_failure: { request: { database: string; id: string }; response: BackupFailure | null };
@@ -114,8 +98,8 @@ export interface GroupMethods extends WriteMethods {
   begin_index_range: { request: Record<string, never>; response: LogIndex };
   /** Also updates the weight and failure domain if the request includes them. */
   set_addresses: { request: NewMember & { id: NodeId }; response: null };
-  /** Sends the membership from the leader to a spare. Remove after 0.14 the `raftAddress`, which only 0.13.0 reads. */
-  introduce: { request: { raftAddress: string; news: MembershipUpdate }; response: null };
+  /** Sends the membership from the leader to a spare. */
+  introduce: { request: { news: MembershipUpdate }; response: null };
   /** Sent by spares, which have no usable data of their own, and by nodes without executors. */
   query: { request: Omit<QueryRequest, "timeoutMs" | "signal">; response: QueryResponse };
   list_databases: { request: NameRange; response: DatabaseDescription[] };
@@ -146,14 +130,11 @@ export interface GroupMethods extends WriteMethods {
     request: { step: FleetStep; request: FleetSteps[FleetStep]["request"] };
     response: FleetSteps[FleetStep]["response"];
   };
-  /** Remove after 0.14: only 0.13.0 sends this other name for `fleet_step`. */
-  fleet_step_since_0_8: GroupMethods["fleet_step"];
   fleet_view: { request: Record<string, never>; response: FleetView | null };
   /** Returns null if the owner changed during the call. */
   fleet_locate: { request: { name: string }; response: Location | null };
   fleet_moved: { request: NameRange; response: string[] };
   fleet_describe_moved: { request: NameRange; response: MovedName[] };
-  mount_acquire: { request: MountRequest; response: MountLease };
   mount_renew: { request: { owner: string; report?: MountReport }; response: null };
   mount_release: { request: { owner: string }; response: null };
   mount_fence: { request: { owner: string; database: string }; response: MountedState };

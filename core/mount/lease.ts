@@ -67,7 +67,7 @@ export async function acquireLease(ports: LeasePorts, options: StandbyOptions): 
 export class Lease {
   readonly owner: string;
   /** See `MountLease`. */
-  readonly followsExpiry: boolean | undefined;
+  readonly followsExpiry: boolean;
   /** Returns the state of the directory's files, which each renewal reports. */
   report: (() => MountReport) | undefined;
   readonly #usableMs: Milliseconds;

@@ -1,10 +1,11 @@
 import { fail, match, rejects, strictEqual, throws } from "node:assert/strict";
 import { MemoryMounts } from "../../tests/support/memory_mounts.ts";
+import { mountRequest } from "../../tests/support/mounted_file.ts";
 import { sleep } from "../base/async/sleep.ts";
 import { acquireLease, isTransient, type StandbyOptions } from "./lease.ts";
 
 function acquire(cluster: MemoryMounts, options: Partial<StandbyOptions> = {}) {
-  const request = () => ({ key: "k", holder: "h", databases: [] });
+  const request = () => mountRequest("web1", "main");
   const defaults = { request, onWait() {}, timeoutMs: 1_000, signal: { aborted: false } };
   return cluster.finish(acquireLease(cluster.ports, { ...defaults, ...options }));
 }

@@ -252,26 +252,24 @@ Deno.test("another cluster's archive indexes do not count as proof that the arch
   await rejects(cluster.finish(restored), { code: "view_expired", message: /lacks the changes since/ });
 });
 
-Deno.test("a branch of the current state never comes from the archive, even when it falls back to a restore", async () => {
+Deno.test("a branch of the current state never comes from the archive, even if it needs a restore", async () => {
   await using archiving = await ArchivingCluster.start(1);
   const { cluster, leader } = archiving;
   const { reads } = leader.member.group;
   await archiving.write(TABLE);
   await archiving.settle();
   await archiving.write(addRows(1));
-  // Remove after 0.14: this is how 0.13.0 responds while a node is down.
-  leader.member.handlers.branch = () => Promise.resolve(null);
   const late = Promise.withResolvers<void>();
   const copied = reads.copied.bind(reads);
   reads.copied = () => {
     reads.copied = copied;
     return late.promise;
   };
-  const branched = leader.branch("main", { name: "copy", timeoutMs: 10_000 });
+  const branched = leader.branch("main", { name: SETTINGS_DATABASE, timeoutMs: 10_000 });
   await archiving.until(() => reads.copied === copied);
   await archiving.write(addRows(1));
   await cluster.finish(leader.checkpoint("main", "full", 10_000));
   late.resolve();
   strictEqual((await cluster.finish(branched)).shows.source, "log");
-  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: "copy" }), [[2]]);
+  deepStrictEqual(await cluster.rows(1, "SELECT count(*) FROM t", { database: SETTINGS_DATABASE }), [[2]]);
 });

@@ -4,14 +4,13 @@ import type { LeaderCalls } from "../group/group_calls.ts";
 import type { RollbackOptions, RollbackResponse } from "../service/databases.ts";
 import { type KeyedChanges, pointInTimeOf } from "./keyed_changes.ts";
 import type { Past } from "./past.ts";
-import { type OlderLeader, withState } from "./pausing.ts";
+import { withState } from "./pausing.ts";
 
 interface RollbackDeps {
   readonly clock: Clock;
   readonly calls: LeaderCalls;
   readonly past: Past;
   readonly keyed: KeyedChanges;
-  readonly node: OlderLeader;
 }
 
 /** See `Databases.rollback`. This node copies the past state, and the leader swaps the names. */
@@ -30,7 +29,7 @@ export async function rollBack(
   const { index, shows, keptAs } = await deps.keyed.run(
     { database: name, idempotencyKey, request, timeoutMs },
     (commit) => {
-      const finish = isPaused ? withState(commit, deps.node, () => "paused") : commit;
+      const finish = isPaused ? withState(commit, () => "paused") : commit;
       return swap(deps, name, options, (call, facts) => finish(call, { ...facts, keptAs: keepAs }));
     },
   );

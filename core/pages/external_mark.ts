@@ -7,11 +7,8 @@ import { presentAsWal } from "./database_header.ts";
 const MARK_OFFSET = 84;
 const MARK_END = 92;
 const MAGIC = new TextEncoder().encode("wrext");
-const VERSION_OFFSET = 89;
-/** Version 2 has the same layout. It shows that the database's mount also replicates the rest of its directory. */
-const VERSION = { alone: 1, withFiles: 2 } as const;
-
-export type MarkKind = keyof typeof VERSION;
+/** Version 1, which mounts without `--files` wrote, has the same layout. */
+const VERSION = 2;
 
 /** The two header bytes that distinguish WAL mode from the rollback modes, and their copy in the mark. */
 const MODE_OFFSET = 18;
@@ -21,14 +18,9 @@ export function isMarked(header: Uint8Array): boolean {
   return MAGIC.every((byte, at) => header[MARK_OFFSET + at] === byte);
 }
 
-export function markOf(header: Uint8Array): MarkKind | undefined {
-  if (!isMarked(header)) return undefined;
-  return header[VERSION_OFFSET] === VERSION.withFiles ? "withFiles" : "alone";
-}
-
 /** Converts an application's page 1 to its stored form, which is marked and in WAL mode. */
-export function addMark(page: Uint8Array, kind: MarkKind = "alone"): void {
-  page.set([...MAGIC, VERSION[kind]], MARK_OFFSET);
+export function addMark(page: Uint8Array): void {
+  page.set([...MAGIC, VERSION], MARK_OFFSET);
   page.copyWithin(SAVED_MODE_OFFSET, MODE_OFFSET, MODE_OFFSET + 2);
   presentAsWal(page);
 }

@@ -85,11 +85,8 @@ export interface MountRequest extends MountReport, WithCredential {
   readonly holder: string;
   /** A missing database is created if `mayCreate` is set, and is otherwise an error. */
   readonly databases: readonly { readonly name: string; readonly mayCreate: boolean }[];
-  /**
-   * It must name exactly the request's databases.
-   * Remove after 0.14: only a mount of 0.13.0 without `--files` omits it, so it can then be required.
-   */
-  readonly directory?: MountRecord | undefined;
+  /** It must name exactly the request's databases. */
+  readonly directory: MountRecord;
   /** Whether `directory` may differ from the stored record, which stays unchanged until `recordMount`. */
   readonly changesRecord?: boolean | undefined;
 }
@@ -117,8 +114,8 @@ export interface MountLease {
   readonly owner: string;
   /** As with a renewal, no other owner starts until this long after the call was made. */
   readonly leaseMs: Milliseconds;
-  /** Whether this leader saw the last lease of a mount with `--files` end without a release. */
-  readonly followsExpiry?: boolean;
+  /** Whether this leader saw the last lease of this directory end without a release. */
+  readonly followsExpiry: boolean;
 }
 
 export interface MountedState {

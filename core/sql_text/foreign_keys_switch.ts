@@ -54,9 +54,6 @@ function switchOf(wanted: string, sql: string): "on" | "off" | undefined {
 }
 
 /** Returns the mode that a `ClientState` specifies. */
-export function modeOf(
-  client: { readonly foreignKeys?: boolean | undefined; readonly guardsForeignKeys?: boolean | undefined } =
-    {},
-): ForeignKeyMode {
-  return client.foreignKeys === false ? "off" : client.guardsForeignKeys === true ? "guarded" : "on";
+export function modeOf(client: { readonly foreignKeys?: boolean | undefined } = {}): "on" | "off" {
+  return client.foreignKeys === false ? "off" : "on";
 }

@@ -7,11 +7,6 @@
 export interface StatementOptions {
   /** Whether a write fires MySQL's triggers by MySQL's rules. */
   readonly hasMysqlRules?: boolean | undefined;
-  /**
-   * Declared types get the prefix `untyped`, and functions use `runUntyped`.
-   * Remove after 0.14: only a 0.13.0 node sends this, for MySQL's former `sqlite` dialect.
-   */
-  readonly isUntyped?: boolean | undefined;
   /** The types to report for a query's columns, separated by `|`. An empty one leaves the declared type. */
   readonly columnTypes?: string | undefined;
   /** The statement fails to compile unless each of these tables has this `definitionDigest`. */
@@ -53,22 +48,19 @@ export const CONSOLE_MARK = "/* console */ ";
 export const MOUNT_MARK = "/* mount */ ";
 
 const MYSQL_RULES = "/*mysql*/";
-const UNTYPED = "/*untyped*/";
 const READS_DEFINITIONS = ";/*definitions*/";
 const TABLES = "/*tables1 ";
 
 /** Returns the SQL with its options as the comments that the relay carries. Never change this encoding. */
 export function withComments({ sql, options }: SqlWithOptions): string {
   if (options === undefined) return sql;
-  const { hasMysqlRules, isUntyped, columnTypes, definitions = [], readsDefinitions, dqliteSettings } =
-    options;
+  const { hasMysqlRules, columnTypes, definitions = [], readsDefinitions, dqliteSettings } = options;
   const digests = definitions.map(([table, digest]) =>
     `${encodeURIComponent(table.replace(/\p{Surrogate}/gu, "\ufffd"))}=${digest} `
   );
   const tables = digests.length === 0 ? "" : `${TABLES}${digests.join("")}*/`;
   let text = sql;
   if (hasMysqlRules) return MYSQL_RULES + tables + text;
-  if (isUntyped) return UNTYPED + text;
   if (dqliteSettings) return `/*dqlite ${dqliteSettings.join(" ")}*/${text}`;
   if (readsDefinitions) return text + READS_DEFINITIONS;
   if (columnTypes) text = text.replace(/^(?:SELECT|WITH) /, `$&/*${columnTypes}*/ `);
@@ -81,7 +73,6 @@ export function peerOptionsIn(sql: string): StatementOptions | undefined {
   if (sql.startsWith(MYSQL_RULES)) {
     return { hasMysqlRules: true, definitions: definitionsAt(sql, MYSQL_RULES.length) };
   }
-  if (sql.startsWith(UNTYPED)) return { isUntyped: true };
   const settings = /^\/\*dqlite (.*?)\*\//s.exec(sql)?.[1];
   if (settings) return { dqliteSettings: DQLITE_SETTINGS.filter((each) => settings.includes(each)) };
   if (sql.endsWith(READS_DEFINITIONS)) return { readsDefinitions: true };

@@ -9,7 +9,6 @@ const CASES: readonly (readonly [string, StatementOptions, string])[] = [
     { hasMysqlRules: true, definitions: [["t", "1"]] },
     "/*mysql*//*tables1 t=1 */DELETE FROM t",
   ],
-  ["SELECT 1", { isUntyped: true }, "/*untyped*/SELECT 1"],
   ["SELECT 1", { readsDefinitions: true }, "SELECT 1;/*definitions*/"],
   ["SELECT 1", { columnTypes: "date|" }, "SELECT /*date|*/ 1"],
   [

@@ -17,7 +17,6 @@ export const LEADS_HEADER = "walraft-leads";
 
 export type MountMethod =
   | "nodes"
-  | "acquire"
   | "renew"
   | "release"
   | "fence"

@@ -110,7 +110,7 @@ Deno.test("a writing mount is backed up and rolled back at one log index, and a 
 
   await using other = await start();
   equal((await other.run("restore", "--all", `${directory.path}/limited`)).code, 0);
-  await rejects(other.mountAlone(), /Cannot mount shop without --files/);
+  await other.mounts.releaseMount((await other.mountAlone()).owner, CALL_MS);
   equal((await other.run("restore", "--all", `${directory.path}/admin`, "--replace")).code, 0);
   await rejects(other.mountAlone(), RECORDED);
 });

@@ -9,7 +9,14 @@ import {
   PROGRAM_0_4,
   runProgram,
 } from "../mysql/upgrade_programs.ts";
-import { LAST_RELEASE, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, testReleases } from "./older_program.ts";
+import {
+  LAST_RELEASE,
+  RELEASE_0_13,
+  RELEASE_0_2,
+  RELEASE_0_3,
+  RELEASE_0_4,
+  testReleases,
+} from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM, ProcessCluster } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
 
@@ -115,11 +122,11 @@ for (const [commit, program] of OLD_PROGRAMS) {
 }
 
 fromRelease(
-  "a conversion waits for every node, and a backup keeps its mark",
-  LAST_RELEASE,
-  2,
+  "a backup keeps its mark, before and after a conversion",
+  RELEASE_0_13,
+  1,
   async (cluster) => {
-    const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
+    const first = cluster.nodes[0]!;
     const read = (database: string, expected: string | number): Program => [
       [IN_ZONE],
       [`SELECT at FROM ${database}.t`, expected],
@@ -134,15 +141,10 @@ fromRelease(
     ]);
     await replace(cluster, first, PRESENT_PROGRAM);
     await run(first, read("shop", UNCONVERTED));
-    for (const node of [first, second]) {
-      const { code, stderr } = await walraft(["compat", "--convert", "--yes", "--url", node.url]);
-      deepStrictEqual([code, /upgrade/i.test(stderr)], [1, true], stderr);
-    }
     const directory = await Deno.makeTempDir();
     try {
       await command(first, "backup", "shop", `${directory}/before.db`);
-      await replace(cluster, second, PRESENT_PROGRAM);
-      await command(second, "compat", "--convert", "--yes");
+      await command(first, "compat", "--convert", "--yes");
       await command(first, "backup", "shop", `${directory}/after.db`, "--level", "stale");
       for (const name of ["before", "after"]) {
         await command(

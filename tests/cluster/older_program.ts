@@ -21,9 +21,10 @@ export const RELEASE_0_10 = "252f1d961f4b85c13a61e3f5f321022bf325ab61";
 export const RELEASE_0_11 = "82751b99f9766cdfed709a112b02497ce88257d0";
 export const RELEASE_0_12 = "494cf57de0f459b59dd9cae37d8f6744e1a34510";
 export const RELEASE_0_13 = "a2044f464a93d0bc41ebfb15ea7d9b64cd2d56ef";
+export const RELEASE_0_14 = "f48cf590c20451fb328070046391731b424f5963";
 
 /** The only release whose programs must keep working, and whose nodes can share a cluster with this version. */
-export const LAST_RELEASE = RELEASE_0_13;
+export const LAST_RELEASE = RELEASE_0_14;
 
 /** The commits of all releases, oldest first. The stored data of each must open. Git servers reject abbreviated hashes. */
 export const RELEASES: readonly string[] = [
@@ -41,6 +42,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_11,
   RELEASE_0_12,
   RELEASE_0_13,
+  RELEASE_0_14,
 ];
 
 /** The releases that this run covers. A rotating run covers the newest release and one older one. */

@@ -1,69 +1,72 @@
-/** Tests what the last release does once the cluster has stored a format that it lacks. */
+/** Tests which releases can share a cluster with this one, and open its data directories. */
 import { deepStrictEqual, equal, match, notEqual } from "node:assert/strict";
-import { LAST_RELEASE } from "./older_program.ts";
+import { LAST_RELEASE, RELEASE_0_13 } from "./older_program.ts";
 import { eventually, type NodeProcess, PRESENT_PROGRAM } from "./process_cluster.ts";
 import { walraft } from "./run_walraft.ts";
-import { startAll, testUpgrades, UPGRADE_FLAGS } from "./upgrade_cluster.ts";
+import { lead, startAll, testUpgrades, UPGRADE_FLAGS } from "./upgrade_cluster.ts";
+
+async function rowsOf(node: NodeProcess, database: string): Promise<unknown> {
+  return (await node.request("POST", `/v1/databases/${database}/query`, { sql: "SELECT n FROM t" })).body
+    .rows;
+}
 
 testUpgrades(
-  "after a new format is stored, the last release neither opens a directory nor receives data",
+  "a paused copy can be made during an upgrade, and the last release still opens every directory",
   [LAST_RELEASE],
+  UPGRADE_FLAGS,
+  async (cluster, { program }) => {
+    const [newer, older] = cluster.nodes as [NodeProcess, NodeProcess];
+    await startAll(cluster, program);
+    await older.execute("CREATE TABLE t AS SELECT 1 AS n");
+    await newer.stop();
+    await startAll(cluster, PRESENT_PROGRAM, [newer]);
+    for (const [name, leader, follower] of [["first", newer, older], ["second", older, newer]] as const) {
+      await lead(leader);
+      const { code, stderr } = await walraft(["branch", "main", name, "--url", follower.url]);
+      equal(code, 0, stderr);
+      for (const node of cluster.nodes) deepStrictEqual(await rowsOf(node, name), [[1]]);
+    }
+    await newer.stop();
+    await startAll(cluster, program, [newer]);
+    deepStrictEqual(await rowsOf(newer, "first"), [[1]]);
+  },
+);
+
+testUpgrades(
+  "a node of an earlier release is rejected with advice, and its directory opens",
+  [RELEASE_0_13],
   UPGRADE_FLAGS,
   async (cluster, { program }) => {
     const [first, second, last] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
     await startAll(cluster, program);
     await first.execute("CREATE TABLE t AS SELECT 1 AS n");
-    equal(
-      (await first.request("POST", "/v1/compatibility", { database: "main", release: "0.4" })).status,
-      200,
+    await first.stop();
+    first.program = PRESENT_PROGRAM;
+    first.start();
+    await eventually(
+      "the upgraded node responds",
+      () => first.request("GET", "/livez").then(() => true, () => false),
     );
+    // A node connects to its peers when it starts.
+    await second.stop();
+    second.start();
+    await eventually("the older nodes serve again", () => rowsOf(second, "main").then(Boolean, () => false));
+    equal((await first.query("SELECT n FROM t", { timeout_ms: 500 })).status, 503);
     for (const node of cluster.nodes) await node.stop();
+    for (const node of [first, second]) match(await node.printed, /upgrade earlier ones through 0\.14\.0/);
+
     await startAll(cluster, PRESENT_PROGRAM);
+    for (const node of cluster.nodes) deepStrictEqual(await rowsOf(node, "main"), [[1]]);
 
-    // The others remember the stopped node's version across their own restart.
-    for (const node of [last, first, second]) await node.stop();
-    for (const node of [first, second]) node.start();
-    await eventually("two nodes accept a write", async () => {
-      return (await first.execute("UPDATE t SET n = 2").catch(() => undefined))?.status === 200;
-    });
-    const { code, stderr } = await walraft(["compat", "--convert", "--yes", "--url", second.url]);
-    equal(code, 0, stderr);
-
-    last.program = program;
-    last.start();
-    await eventually("the status names the node", async () => {
-      const { body } = await first.request("GET", "/v1/cluster");
-      return body.members.some(({ trouble }: { trouble: string }) => trouble === "too_old");
-    });
-    const { body } = await last.request("POST", "/v1/databases/main/query", {
-      sql: "SELECT n FROM t",
-      level: "stale",
-    });
-    deepStrictEqual(body.rows, [[1]]);
+    // That release would run the timers of a paused copy.
+    equal((await walraft(["branch", "main", "copy", "--url", first.url])).code, 0);
+    await rowsOf(last, "copy");
     await last.stop();
-    await startAll(cluster, PRESENT_PROGRAM, [last]);
-    deepStrictEqual((await last.query("SELECT n FROM t")).body.rows, [[2]]);
-
-    await last.stop();
-    const before = filesIn(last.dataDirectory);
     last.program = program;
     last.start();
     const ended = await last.ended();
     notEqual(ended.code, 0);
     match(ended.output, /node\.json: it has version 5; start this node with the newer walraft/);
-    deepStrictEqual(filesIn(last.dataDirectory), before);
     await startAll(cluster, PRESENT_PROGRAM, [last]);
   },
 );
-
-/** Returns the contents of the files that hold a node's state. */
-function filesIn(directory: string): Record<string, string> {
-  const paths = ["db", "raft", "raft/log"].flatMap((parent) =>
-    [...Deno.readDirSync(`${directory}/${parent}`)].filter(({ isFile }) => isFile).map(({ name }) =>
-      `${parent}/${name}`
-    )
-  );
-  return Object.fromEntries(
-    ["node.json", ...paths].map((path) => [path, Deno.readFileSync(`${directory}/${path}`).toBase64()]),
-  );
-}

@@ -8,7 +8,7 @@ import { encodeRecord, saveRecords } from "../../core/group/mounts/record_table.
 import { encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import { mountCalls } from "../../core/node/mount_calls.ts";
 import { emptyDatabasePage } from "../../core/pages/database_header.ts";
-import { addMark } from "../../core/pages/external_mark.ts";
+import { addMark, presentToMount } from "../../core/pages/external_mark.ts";
 import type { Mounts } from "../../core/service/mounts.ts";
 import { encodeMessage } from "../../net/common/mount_messages.ts";
 import { TRANSIENT_TABLES } from "../../core/base/tables/transient_tables.ts";
@@ -22,10 +22,6 @@ const PAGES = Uint8Array.of(1, 2, 3);
 /** Each method's fields, and the leader's response. */
 const CALLS: Record<string, readonly [object, unknown]> = {
   nodes: [{}, null],
-  acquire: [
-    { key: "k", holder: "web1", databases: [{ name: "shop", mayCreate: true }] },
-    { owner: OWNED.owner, leaseMs: 10_000 },
-  ],
   renew: [{ owner: OWNED.owner }, null],
   release: [{ owner: OWNED.owner }, null],
   fence: [OWNED, STATE],
@@ -35,7 +31,10 @@ const CALLS: Record<string, readonly [object, unknown]> = {
 
 const REPORT = { position: 5, setAside: 2 };
 const DIRECTORY_CALLS: typeof CALLS = {
-  "acquire-directory": [{ ...directoryRequest("web1"), changesRecord: true, ...REPORT }, CALLS.acquire![1]],
+  "acquire-directory": [
+    { ...directoryRequest("web1"), changesRecord: true, ...REPORT },
+    { owner: OWNED.owner, leaseMs: 10_000 },
+  ],
   record: [{ owner: OWNED.owner, record: RECORD }, null],
   renew: [{ owner: OWNED.owner, ...REPORT }, null],
 };
@@ -67,26 +66,31 @@ async function exchange(
 }
 
 Deno.test("the formats of mounts match v12/mount.json", async () => {
-  const header = emptyDatabasePage(512).fill(1, 18, 20).subarray(0, 100);
-  addMark(header);
+  // Only mounts without `--files` sent `acquire`, and wrote version 1 of the mark.
+  const { acquire: _, markedHeader, ...golden } = JSON.parse(
+    Deno.readTextFileSync(new URL("v12/mount.json", import.meta.url)),
+  );
+  const header = Uint8Array.fromHex(markedHeader);
+  presentToMount(header);
+  equal(header.toHex(), emptyDatabasePage(512).fill(1, 18, 20).subarray(0, 100).toHex());
   const leaseTable = saveLeases([], "")[0]!.sql.replace(/\s+/g, " ");
   equal(leaseTable.split(" ")[5], TRANSIENT_TABLES.mountLeases);
-  const formats: Record<string, unknown> = { markedHeader: header.toHex(), leaseTable };
+  const formats: Record<string, unknown> = { leaseTable };
   for (const [method, [fields]] of Object.entries(CALLS)) {
     const parts = encodeMessage({ ...fields, timeoutMs: 900 }, method === "commit" ? PAGES : undefined);
     formats[method] = await exchange(method, Buffer.concat(parts));
   }
-  deepEqual(formats, JSON.parse(Deno.readTextFileSync(new URL("v12/mount.json", import.meta.url))));
+  deepEqual(formats, golden);
 });
 
 Deno.test("the formats of mounts with --files match v13/mount_record.json", async () => {
   const header = emptyDatabasePage(512).fill(1, 18, 20).subarray(0, 100);
-  addMark(header, "withFiles");
+  addMark(header);
   const formats: Record<string, unknown> = {
     markedHeader: header.toHex(),
     recordTable: saveRecords([])[0]!.sql.replace(/\s+/g, " "),
     storedRecord: encodeRecord({ ...RECORD, excludes: RECORD.excludes.toReversed() }),
-    owner: ownerId("2.ab", ["files", "shop"], true),
+    owner: ownerId("2.ab", ["files", "shop"]),
   };
   for (const [method, [fields]] of Object.entries(DIRECTORY_CALLS)) {
     formats[method] = await exchange(method, encodeMessage({ ...fields, timeoutMs: 900 })[0]!);
@@ -146,7 +150,7 @@ Deno.test("a malformed mount call is rejected", async () => {
   ) {
     equal((await exchange("fence", body)).status, 400);
   }
-  equal((await exchange("acquire", valid)).status, 400);
+  equal((await exchange("acquire-directory", valid)).status, 400);
   for (
     const wrong of [
       null,

@@ -71,7 +71,8 @@ const ADDED_MESSAGES: typeof MESSAGES = [
     } satisfies NamePage,
   ],
   { method: "activity", request: { database, waiterId: "mysql-7.a" }, timeoutMs },
-  ["result", { release: "0.5", defersLockCalls: true } satisfies RelayMethods["settings"]["response"]],
+  // A 0.14.0 node also sends `defersLockCalls`, which is ignored.
+  ["result", { ...{ release: "0.5" } satisfies RelayMethods["settings"]["response"], defersLockCalls: true }],
 ];
 
 Deno.test("the relay's frames keep their format", async () => {

@@ -335,9 +335,10 @@ const PATCH_MESSAGES = ([
   { ...ROUTE, kind: "link_echo", id: 7 },
 ] satisfies Message[]).map((message: Message) => golden(message.kind, message, encodeMessage, decodeMessage));
 
-/** Only 0.13.0 and earlier releases read the last three. */
-const OPTIONS: Required<StatementOptions> & Record<"looksRebuilt" | "evidence" | "requiresSettled", unknown> =
-  {
+/** The golden frame also has four options that no supported release sends. */
+const OPTIONS:
+  & Required<StatementOptions>
+  & Record<"isUntyped" | "looksRebuilt" | "evidence" | "requiresSettled", unknown> = {
     hasMysqlRules: true,
     isUntyped: true,
     columnTypes: "date|",

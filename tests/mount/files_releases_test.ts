@@ -1,6 +1,5 @@
 /** Mounts of this release and of the last one take turns on one directory. Journals that 0.12.0 left are still rolled back. */
 import { doesNotMatch, match, rejects, strictEqual } from "node:assert/strict";
-import { shellWord } from "../../core/base/mounts/mount_options_text.ts";
 import { LAST_RELEASE, type Release, RELEASE_0_12, testReleases } from "../cluster/older_program.ts";
 import { eventually, ProcessCluster } from "../cluster/process_cluster.ts";
 import { insertRows, script, ShellConnection, sqlite } from "./connections.ts";
@@ -55,34 +54,6 @@ testReleases(
       strictEqual(await script(standby.directory, DESCRIBE), expected);
       doesNotMatch(standby.log, /Warning/);
       owner = standby;
-    }
-  },
-);
-
-// Remove after 0.14
-testReleases(
-  "mount: the printed steps convert a mount without --files, with either release and after a crash",
-  await lacksFuse() ? [] : [LAST_RELEASE],
-  async (release) => {
-    await using cluster = await ProcessCluster.start(1);
-    const older = launcherOf(release);
-    const run = (launcher: readonly string[], line: string) =>
-      script(
-        cluster.directory,
-        `export WALRAFT_URL=${cluster.nodes[0]!.url}; ${launcher.map(shellWord).join(" ")} ${line}`,
-      );
-    for (const [name, launcher] of [["old", older], ["new", MOUNT_LAUNCHER]] as const) {
-      const write = `cd ${name}; sqlite3 app.db "CREATE TABLE t (x)"; echo 1 > key
-        sqlite3 users.db "PRAGMA journal_mode = wal; CREATE TABLE t AS SELECT 2" ".system kill -9 $PPID"`;
-      await rejects(run(older, `mount ${name} --replicate app.db=${name} -- sh -c '${write}'`));
-      const refusal = await run(MOUNT_LAUNCHER, `mount ${name} --replicate app.db=${name} 2>&1 || true`);
-      const [upload, setAside] = refusal.match(/(?<=^ +walraft )files .*/gm)!;
-      match(await run(launcher, upload!), /Uploaded the first copy/);
-      await script(cluster.directory, `mkdir ${name}-b; echo other > ${name}-b/key`);
-      await run(launcher, setAside!.replace(` ${name} `, ` ${name}-b `));
-      const read = `cd ${name}-b; cat key; sqlite3 users.db "SELECT * FROM t"; sqlite3 app.db .tables`;
-      const options = `--replicate app.db=${name} --files ${name}-files`;
-      match(await run(launcher, `mount ${name}-b ${options} -- sh -c '${read}'`), /\n1\n2\nt$/);
     }
   },
 );

@@ -10,8 +10,6 @@ import type { Versions } from "./release_node.ts";
 
 /** Shrinking takes far longer than finding a difference. */
 const SHRINKS_MAX = 3;
-/** Remove after 0.14: in 0.13.0, `local()` had another engine, and the `mysql` entry's dialect had other rules. */
-const ENTRIES = ENTRY_NAMES.filter((name) => name !== "mysql" && !name.startsWith("local"));
 
 /**
  * Runs each script through one entry point, in turn.
@@ -23,7 +21,7 @@ export async function compareScripts(versions: Versions, seed: number, count: nu
   const random = new SeededRandom(seed);
   const differences: string[] = [];
   for (let i = 0; i < count; i++) {
-    const entry = ENTRIES[i % ENTRIES.length]!;
+    const entry = ENTRY_NAMES[i % ENTRY_NAMES.length]!;
     const verdictOf = async (script: Script): Promise<Verdict> => {
       if (statementsIn(script).length === 0) return "equal";
       const runs = await Promise.all([runScript(release, entry, script), runScript(present, entry, script)]);

@@ -49,7 +49,7 @@ const RELEASED_PATHS: readonly string[] = [
 ];
 
 /**
- * The modules load with this project's packages. Remove after 0.14 the entry in `deno.json` that redirects 0.13.0's croner.
+ * The modules load with this project's packages.
  * @param directory the source tree of release 0.6.0 or later
  */
 export async function releasedModules(directory: string): Promise<ClientModules> {

@@ -68,7 +68,8 @@ export class MountHost {
 
   /** Runs one mount process until it exits. */
   protected async mount(clock: LifeClock) {
-    const request = () => ({ databases: [{ name: "app", mayCreate: true }] });
+    const directory = { database: "app", excludes: [], named: [] };
+    const request = () => ({ databases: [{ name: "app", mayCreate: true }], directory });
     await this.own(clock, request, () => {}, (lease) => this.#work(lease));
   }
 

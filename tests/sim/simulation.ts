@@ -1,6 +1,6 @@
 import { parseFileName } from "../../core/archive/names.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
-import { PEER_VERSIONS } from "../../core/base/versions.ts";
+import { NEWEST_FORMAT_PEER_VERSION, PEER_VERSIONS } from "../../core/base/versions.ts";
 import { crc32 } from "../../core/codec/crc32.ts";
 import { decodeResponse, encodeRequest } from "../../core/node/calls/peer_calls.ts";
 import type { Entry } from "../../core/raft/message.ts";
@@ -144,7 +144,7 @@ class Simulation {
     if (plan.hasExecutorTrouble) cluster.executorTrouble = new SeededRandom(seed);
     if (plan.hasOlderMembers) {
       for (let id = 1; id <= MEMBER_ID_MAX; id++) {
-        if (random.chance(0.5)) cluster.network.versions.set(id, PEER_VERSIONS.min);
+        if (random.chance(0.5)) cluster.network.versions.set(id, NEWEST_FORMAT_PEER_VERSION - 1);
       }
     }
     cluster.onEvent = (slot, name, facts) => {

@@ -60,7 +60,7 @@ export class MemoryMounts implements Mounts {
 
   async acquireMount() {
     await this.#begin("acquire");
-    return { owner: "owner", leaseMs: 10_000 };
+    return { owner: "owner", leaseMs: 10_000, followsExpiry: false };
   }
 
   renewMount() {

@@ -16,7 +16,14 @@ import type { NodeCluster } from "./node_cluster.ts";
 export const CALL_MS = 5_000;
 
 export function mountRequest(holder: string, ...names: string[]): MountRequest {
-  return { key: `key of ${holder}`, holder, databases: names.map((name) => ({ name, mayCreate: true })) };
+  const named = names.slice(1).map((database) => ({ path: `${database}.db`, database }));
+  const databases = names.map((name) => ({ name, mayCreate: true }));
+  return {
+    key: `key of ${holder}`,
+    holder,
+    databases,
+    directory: { database: names[0]!, excludes: [], named },
+  };
 }
 
 /** The options `--replicate data.db=shop --files files --exclude '*.log' --exclude /cache`. */

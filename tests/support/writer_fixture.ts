@@ -67,7 +67,6 @@ export class WriterFixture {
     events: { event: () => {} },
     largeCommits: { enter: noParts, leave: noParts, requireSpaceOnOthers: noParts },
     repair: { hasUnrepairedPage: () => false },
-    formats: { isEveryNodeUpgraded: true },
     systemTables: {
       rejection: () => undefined,
       add: () => Promise.resolve(),

@@ -43,11 +43,9 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/sql/journal/": "net/server/sessions/ isolation/ sim/serial",
   "core/sql/procedures/": `net/client/procedures/ cluster/calls cluster/deploy cluster/jobs_
     cluster/procedures`,
-  "core/sql_text/dropped_parents.ts":
-    "clients/migrations clients/rebuilds cluster/scripts cluster/upgrade_foreign_keys",
+  "core/sql_text/dropped_parents.ts": "clients/migrations clients/rebuilds cluster/scripts",
   "core/sql/recording/": "core/group/live/ cluster/live_queries",
   "core/sql/vectors/": "clients/vectors cluster/newest_sqlite",
-  "core/sql/wasm/": "cluster/sqlite_upgrade",
   "core/sql/writer/": "core/sql/ core/node/ node/ cluster/large_transactions cluster/scripts",
   "core/sql_text/": "core/sql/ net/server/sessions/ scripts/",
 

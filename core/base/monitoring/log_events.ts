@@ -184,10 +184,6 @@ const STATEMENTS = {
   ],
   short_statements_off: ["warn", "Short statements cannot run on the main thread, so they run in executors."],
   short_session_failed: ["debug", "A database's connection for short statements failed and was discarded."],
-  libsql_setting_removed: [
-    "warn",
-    "A stored setting selects error codes that libSQL clients no longer receive.",
-  ],
   idempotency_key_ignored: ["warn", "A request sent an idempotency key to a route that does not use one."],
   procedure_failed: [
     "warn",

@@ -1,13 +1,9 @@
-const WITH_FILES = "+files:";
-
-/** An owner ID lists its databases, so that any node can authorize a call without knowing the lease. */
-export function ownerId(unique: string, databases: readonly string[], withFiles: boolean): string {
-  return `${unique}${withFiles ? WITH_FILES : ":"}${databases.join(",")}`;
-}
-
-/** Whether the owner replicates its whole directory. */
-export function replicatesFiles(owner: string): boolean {
-  return owner.includes(WITH_FILES);
+/**
+ * An owner ID lists its databases, so that any node can authorize a call without knowing the lease.
+ * Remove after 0.15 the word `+files`, without which 0.14.0 does not record the owner's directory.
+ */
+export function ownerId(unique: string, databases: readonly string[]): string {
+  return `${unique}+files:${databases.join(",")}`;
 }
 
 /** Returns at least one name, even for an invalid ID. */

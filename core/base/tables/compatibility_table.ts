@@ -4,7 +4,7 @@
  * The release that decides what a database's data means to MySQL clients. Up to `0.4`, it must be converted first.
  * - `unknown` is a release before 0.5 that the cluster's data did not identify.
  * - `0.5` stands for all later releases too.
- * - `0.5-local` is the mark for TIMESTAMP columns that hold local time. Release 0.13.0 reads it like `0.4`.
+ * - `0.5-local` is the mark for TIMESTAMP columns that hold local time.
  */
 export const STORED_RELEASES = ["unknown", "0.2", "0.3", "0.4", "0.5", "0.5-local"] as const;
 export type StoredRelease = typeof STORED_RELEASES[number];
@@ -134,9 +134,9 @@ export function compatibilityWrites(
       } WHERE database IN (${listed})`,
       parameters: [fields[column] as string | null, list],
     }));
-    // Remove after 0.14: a 0.13.0 node reads no row of a table that lacks this column.
-    if (table === "compatibility") columns.push("libsql_unique_code");
     const definitions = ["database TEXT PRIMARY KEY", ...columns.map((column) => `${column} TEXT`)];
+    // Remove after 0.15: a 0.14.0 node names this column whenever it changes a setting.
+    if (table === "compatibility") definitions.push("libsql_unique_code TEXT");
     const create = `CREATE TABLE IF NOT EXISTS ${table} (\n  ${
       definitions.join(",\n  ")
     }\n) STRICT, WITHOUT ROWID`;

@@ -109,7 +109,7 @@ Deno.test("Journal records a copy of each input, and compares counters only if i
   const rowids = { first: 3, isExact: true, series: 4 };
   const statement = {
     sql: "a",
-    options: { isUntyped: true },
+    options: { hasMysqlRules: true },
     parameters: [blob],
     caller: TRUSTED_CALLER,
     rowids,

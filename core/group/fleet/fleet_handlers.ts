@@ -17,12 +17,10 @@ export function fleetHandlers(
     if (fleet !== undefined) return fleet;
     throw new NodeError("fleet_refused", `Cannot use a fleet: start node ${nodeId} with --fleet too`);
   };
-  const runStep: FleetHandlers["fleet_step"] = async ({ step, request }, timeoutMs) =>
-    await requireFleet().step(step, request, until(timeoutMs));
   return {
     fleet_report: () => Promise.resolve(fleet?.report() ?? { store: null, checked: null }),
-    fleet_step: runStep,
-    fleet_step_since_0_8: runStep,
+    fleet_step: async ({ step, request }, timeoutMs) =>
+      await requireFleet().step(step, request, until(timeoutMs)),
     async fleet_view(_request, timeoutMs) {
       await writes.confirmTip(until(timeoutMs));
       return fleet?.view() ?? null;

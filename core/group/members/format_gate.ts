@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { NodeId } from "../../base/ids.ts";
 import type { Caller, EventSink } from "../../base/ports.ts";
-import { DIRECTORY_VERSIONS, PEER_VERSIONS } from "../../base/versions.ts";
+import { DIRECTORY_VERSIONS, NEWEST_FORMAT_PEER_VERSION } from "../../base/versions.ts";
 import type { PeerVersions } from "../../log/node_identity.ts";
 import type { GroupCalls } from "../group_calls.ts";
 
@@ -32,7 +32,7 @@ interface Connection {
 }
 
 /**
- * Keeps this release's new formats from nodes and data directories that the last release runs or can open.
+ * Keeps the newest formats from the nodes that run an older release, and from the data directories that one can open.
  *
  * A node whose directory has been raised to the new version sends log entries and snapshots only to nodes that have
  * raised theirs, and asks each one to do so. Every node that stores an entry from such a leader has therefore been
@@ -49,12 +49,6 @@ export class FormatGate {
 
   get #isRaised(): boolean {
     return this.#deps.formatRecord.formatVersion >= DIRECTORY_VERSIONS.max;
-  }
-
-  /** Whether every node last ran this release. Unlike `open`, it leaves the upgrade reversible. */
-  get isEveryNodeUpgraded(): boolean {
-    const { peerVersions } = this.#deps.formatRecord;
-    return this.#isRaised || this.#others.every((id) => peerVersions[id] === PEER_VERSIONS.max);
   }
 
   setOthers(ids: readonly NodeId[]): void {
@@ -76,13 +70,13 @@ export class FormatGate {
   /**
    * Raises the leader's data directory. New formats may be written once an entry that it proposes afterward has committed.
    * @param label a noun phrase for the error, such as "Converting compatibility settings"
-   * @throws NodeError naming a node that may still run the last release
+   * @throws NodeError naming a node that may still run such a release
    */
   async open(label: string): Promise<void> {
     if (this.#isRaised) return;
     for (const id of this.#others) {
       const version = this.#deps.formatRecord.peerVersions[id];
-      if (version === PEER_VERSIONS.max) continue;
+      if (readsNewestFormat(version)) continue;
       throw notUpgraded(
         label,
         version === undefined
@@ -111,7 +105,7 @@ export class FormatGate {
 
   /** Returns the error for a call whose response could have a format that the caller cannot read. */
   rejectionOf({ id, version }: Caller): NodeError | undefined {
-    if (version === PEER_VERSIONS.max || !this.#isRaised) return undefined;
+    if (readsNewestFormat(version) || !this.#isRaised) return undefined;
     const reason =
       "this cluster stores data that its older version of walraft cannot read. Upgrade that node";
     // A member's clients can use another node.
@@ -130,7 +124,7 @@ export class FormatGate {
 
   #ask(id: NodeId, connection: Connection): void {
     const { formatRecord, events, calls, onRaised } = this.#deps;
-    if (formatRecord.peerVersions[id] !== PEER_VERSIONS.max) {
+    if (!readsNewestFormat(formatRecord.peerVersions[id])) {
       connection.state = "too_old";
       const advice = "this cluster stores data that its version of walraft cannot read; upgrade it";
       return events.event("member_too_old", { member: id, advice });
@@ -145,8 +139,12 @@ export class FormatGate {
   }
 }
 
+function readsNewestFormat(peerVersion: number | undefined): boolean {
+  return peerVersion !== undefined && peerVersion >= NEWEST_FORMAT_PEER_VERSION;
+}
+
 /** Returns the error for work that needs this release on every node. */
-export function notUpgraded(label: string, reason: string): NodeError {
+function notUpgraded(label: string, reason: string): NodeError {
   return new NodeError(
     "statement_refused",
     `${label} requires this version of walraft on every node, but ${reason}`,

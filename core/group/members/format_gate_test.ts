@@ -1,9 +1,11 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { RollbackCluster } from "../../../tests/support/rollback_cluster.ts";
-import { PEER_VERSIONS } from "../../base/versions.ts";
+import { NEWEST_FORMAT_PEER_VERSION, PEER_VERSIONS } from "../../base/versions.ts";
 import { readNodeIdentity } from "../../log/node_identity.ts";
 import { encodeRequest } from "../../node/calls/peer_calls.ts";
+
+const OLDER_VERSION = NEWEST_FORMAT_PEER_VERSION - 1;
 
 const allow = (cluster: NodeCluster, id: number) =>
   cluster.finish(cluster.node(id).allowNewFormats("A test"));
@@ -12,7 +14,7 @@ const lastIndexOf = (cluster: NodeCluster, id: number) =>
 const ready = (cluster: NodeCluster, ...ids: number[]) =>
   cluster.until(() => ids.every((id) => cluster.node(id).isReady()));
 
-/** Returns the nodes whose directories the last release can no longer open. */
+/** Returns the nodes whose directories have the newest version. */
 const raised = (cluster: NodeCluster) =>
   cluster.members.filter(({ disk }) => readNodeIdentity(disk)?.formatVersion === 5).map(({ id }) => id);
 
@@ -39,10 +41,22 @@ Deno.test("a node that is down blocks no work, even after the others have restar
   await cluster.close();
 });
 
+Deno.test("a node of the first release with the newest format blocks nothing, and is raised too", async () => {
+  const cluster = await NodeCluster.start(3);
+  await cluster.execute("CREATE TABLE t AS SELECT 1 AS a");
+  cluster.network.versions.set(3, NEWEST_FORMAT_PEER_VERSION);
+  await cluster.restart(3);
+  await ready(cluster, 1, 2, 3);
+  await cluster.finish(cluster.node(3).branch("main", { name: "copy", timeoutMs: 10_000 }));
+  deepStrictEqual(await cluster.rows(3, "SELECT a FROM t", { database: "copy" }), [[1]]);
+  deepStrictEqual(raised(cluster), [1, 2, 3]);
+  await cluster.close();
+});
+
 Deno.test("no copy is made, and nothing is erased, while a member would ignore that", async () => {
   const cluster = await NodeCluster.start(3);
   await cluster.execute("CREATE TABLE t (a)");
-  cluster.network.versions.set(3, PEER_VERSIONS.min);
+  cluster.network.versions.set(3, OLDER_VERSION);
   await cluster.restart(3);
   await ready(cluster, 1, 2, 3);
   const branch = cluster.node(2).branch("main", { name: "copy", timeoutMs: 10_000 });
@@ -52,9 +66,9 @@ Deno.test("no copy is made, and nothing is erased, while a member would ignore t
   await cluster.close();
 });
 
-Deno.test("new formats are refused while any node last ran the last release, and nothing changes", async () => {
+Deno.test("new formats are refused while any node last ran an older release, and nothing changes", async () => {
   const cluster = await NodeCluster.start(3);
-  cluster.network.versions.set(3, PEER_VERSIONS.min);
+  cluster.network.versions.set(3, OLDER_VERSION);
   await cluster.restart(3);
   await ready(cluster, 3);
   const refusal = {
@@ -76,19 +90,15 @@ Deno.test("new formats are refused while any node last ran the last release, and
   await ready(cluster, 3);
   await allow(cluster, 3);
   await cluster.until(() => raised(cluster).length === 3);
-
-  // Remove after 0.14.
-  Reflect.deleteProperty(cluster.leader!.node.member.handlers, "allow_new_formats");
-  await rejects(allow(cluster, cluster.leaderId % 3 + 1), /the leader runs an older one/);
   await cluster.close();
 });
 
-Deno.test("a node that returns on the last release receives no entry, snapshot or response", async () => {
+Deno.test("a node that returns on an older release receives no entry, snapshot or response", async () => {
   const cluster = await NodeCluster.start(3, { logBytesMax: 1024 * 1024 });
   await cluster.execute("CREATE TABLE t (a)");
   await restartWithoutThird(cluster);
   await allow(cluster, 1);
-  cluster.network.versions.set(3, PEER_VERSIONS.min);
+  cluster.network.versions.set(3, OLDER_VERSION);
   await cluster.boot(3);
   const before = lastIndexOf(cluster, 3);
   // The last writes compact the log.
@@ -102,7 +112,7 @@ Deno.test("a node that returns on the last release receives no entry, snapshot o
   deepStrictEqual(members.map(({ trouble }) => trouble), [undefined, undefined, "too_old"]);
   await rejects(cluster.execute("DELETE FROM t", "main", 3), /cannot read\. Upgrade that node/);
   const request = encodeRequest<"log_entry">({ index: before + 1 }, 1_000);
-  await rejects(cluster.node(1).member.onCall({ id: 0, version: PEER_VERSIONS.min }, "log_entry", request), {
+  await rejects(cluster.node(1).member.onCall({ id: 0, version: OLDER_VERSION }, "log_entry", request), {
     code: "membership_change_refused",
   });
 

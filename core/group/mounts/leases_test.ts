@@ -103,7 +103,7 @@ Deno.test("a mount gets all of its databases or none, a retry gets the same leas
   await rejects(acquire(cluster, "web2", "b", "c"), TAKEN);
   const databases = [{ name: "c", mayCreate: true }, { name: "d", mayCreate: false }];
   await rejects(
-    mountsOf(cluster).acquireMount({ ...mountRequest("web2"), databases }, CALL_MS),
+    mountsOf(cluster).acquireMount({ ...mountRequest("web2", "c", "d"), databases }, CALL_MS),
     /no database d/,
   );
   deepStrictEqual([node.changeIndex("c"), node.changeIndex("d")], [0, 0]);

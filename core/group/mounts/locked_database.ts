@@ -2,14 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodePart } from "../../pages/entry_body.ts";
-import {
-  addMark,
-  isMarked,
-  type MarkKind,
-  markOf,
-  presentToMount,
-  removeMark,
-} from "../../pages/external_mark.ts";
+import { addMark, isMarked, removeMark } from "../../pages/external_mark.ts";
 import type { PageWriter } from "../../service/pages.ts";
 import { ACTIVE_CRON } from "../../sql/procedures/built_in/cron_timers.ts";
 import { JOB_TABLE } from "../../sql/procedures/built_in/job_table.ts";
@@ -81,25 +74,16 @@ export class LockedDatabase {
     }
   }
 
-  async mark(): Promise<MarkKind | undefined> {
-    const first = await this.#firstPage();
-    return first && markOf(first);
-  }
-
   /**
    * Sets or clears the mark. A database that was never written gets its mark with its first page.
    * @returns whether the mark changed
    */
-  async setMark(kind: MarkKind | undefined): Promise<boolean> {
+  async setMarked(wanted: boolean): Promise<boolean> {
     const { clock, writes: { log } } = this.#deps;
     const bytes = await this.#firstPage();
-    if (bytes === undefined || markOf(bytes) === kind) return false;
-    if (kind === undefined) removeMark(bytes);
-    else {
-      // An earlier mark has the application's journal mode.
-      presentToMount(bytes);
-      addMark(bytes, kind);
-    }
+    if (bytes === undefined || isMarked(bytes) === wanted) return false;
+    if (wanted) addMark(bytes);
+    else removeMark(bytes);
     this.requireLock();
     const { id: databaseId, pageSize, pageCount } = this.database;
     const options = { databaseId, pageSize, pageCount, wallMs: Math.floor(clock.wallMs()) };

@@ -1,7 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { databasesOf, replicatesFiles } from "../../base/mounts/mount_owner.ts";
+import { databasesOf } from "../../base/mounts/mount_owner.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import type { ActiveStatement, CancelOutcome } from "../../executor/monitoring/active_statement.ts";
 import type { Database } from "../../pages/database.ts";
@@ -87,9 +87,8 @@ export class MountService implements MountOwners {
     }
     lease.report = reportIn(request);
     await this.#renew(leases, lease, deadlineMs);
-    const granted = { owner: lease.owner, leaseMs: LIMITS.mountLeaseMs };
-    const { directory } = request;
-    return directory ? { ...granted, followsExpiry: leases.hasExpired(directory.database) } : granted;
+    const followsExpiry = leases.hasExpired(request.directory.database);
+    return { owner: lease.owner, leaseMs: LIMITS.mountLeaseMs, followsExpiry };
   }
 
   #addStandby(leases: Leases, request: MountRequest): void {
@@ -101,9 +100,6 @@ export class MountService implements MountOwners {
 
   record(owner: string, record: MountRecord, deadlineMs: Milliseconds): Promise<void> {
     return this.#withLease(owner, deadlineMs, async (lease, leases) => {
-      if (!replicatesFiles(owner)) {
-        throw new NodeError("bad_request", "Cannot record the directory: the mount was started without one");
-      }
       checkRecord(record, databasesOf(owner));
       const statements = await this.#records.saving(record);
       if (statements.length === 0) return await this.#renew(leases, lease, deadlineMs);
@@ -198,7 +194,7 @@ export class MountService implements MountOwners {
       // A mount may have imported a file that has system tables.
       await systemTables.addFrom(locked.database);
       const hadRecord = await this.#records.removeIfOrphaned(name, deadlineMs);
-      const wasMarked = await locked.setMark(undefined) || hadRecord;
+      const wasMarked = await locked.setMarked(false) || hadRecord;
       if (wasMarked) events.event("database_unmarked", { database: name });
       return wasMarked;
     } finally {

@@ -19,32 +19,13 @@ export function checkRecord(record: MountRecord, names: readonly string[]): void
   }
 }
 
-/** @param given the mount's own record, or undefined if it has no `--files` */
-export function differsFromRecord(
-  name: string,
-  stored: MountRecord,
-  given: MountRecord | undefined,
-): NodeError {
-  const change = "To change them, stop all mounts, and run walraft files upload DIRECTORY with the new " +
-    "--replicate, --files and --exclude options on the last owner";
-  const stop = `To stop using --files, drop ${stored.database}, and run walraft unmark ${name}`;
-  const problem = given === undefined
-    ? "this mount has no --files"
-    : `this mount has ${mountOptionsText(given)}`;
+/** @param given the mount's own record */
+export function differsFromRecord(name: string, stored: MountRecord, given: MountRecord): NodeError {
   return new NodeError(
     "statement_refused",
-    `Cannot mount ${name}: it is recorded with the options ${mountOptionsText(stored)}, but ${problem}. ` +
-      `Use the recorded options. ${change}${
-        given === undefined && name !== stored.database ? `. ${stop}` : ""
-      }`,
-  );
-}
-
-/** For a database whose header shows that it had a record, as in a branch or a backup. */
-export function lacksDirectory(name: string): NodeError {
-  return new NodeError(
-    "statement_refused",
-    `Cannot mount ${name} without --files: its data comes from a mount that also replicated the application's files. ` +
-      `Add --files with a copy of those files' database, or run walraft unmark ${name} to mount it alone`,
+    `Cannot mount ${name}: it is recorded with the options ${mountOptionsText(stored)}, ` +
+      `but this mount has ${mountOptionsText(given)}. Use the recorded options. ` +
+      "To change them, stop all mounts, and run walraft files upload DIRECTORY with the new " +
+      "--replicate, --files and --exclude options on the last owner",
   );
 }

@@ -31,11 +31,6 @@ export class Records {
     });
   }
 
-  /** Whether the database had a record at the last read. */
-  has(name: string): boolean {
-    return this.#rows.has(name);
-  }
-
   /** Resolves when the rows include every change that was published before the call. */
   async #read(): Promise<void> {
     this.#reader.refresh();
@@ -57,14 +52,14 @@ export class Records {
    */
   async check({ databases, directory, changesRecord }: MountRequest): Promise<string[]> {
     await this.#read();
-    const given = directory && encodeRecord(directory);
+    const given = encodeRecord(directory);
     const obsolete: string[][] = [];
     for (const { name } of databases) {
       const text = this.#rows.get(name);
       if (text === undefined) continue;
       const stored: MountRecord = JSON.parse(text);
       if (!databasesIn(stored).some((each) => this.#exists(each))) obsolete.push(this.#sharing(text));
-      else if (text !== given && !(changesRecord && directory)) {
+      else if (text !== given && !changesRecord) {
         throw differsFromRecord(name, stored, directory);
       }
     }

@@ -26,7 +26,6 @@ const RECORDED = {
   message:
     /options --replicate data.db=shop --files files --exclude '\*.log' --exclude \/cache, but.*files upload/,
 };
-const COPIED = { code: "statement_refused", message: /without --files.*walraft unmark/ };
 const PLAIN = mountRequest("web2", "shop");
 const CHANGED: MountRecord = { ...RECORD, excludes: ["*.log"] };
 
@@ -34,7 +33,7 @@ const CHANGED: MountRecord = { ...RECORD, excludes: ["*.log"] };
 async function visit(cluster: NodeCluster, request: MountRequest, records = false): Promise<void> {
   const mounts = mountsOf(cluster);
   const { owner } = await mounts.acquireMount(request, CALL_MS);
-  if (records) await mounts.recordMount(owner, request.directory!, CALL_MS);
+  if (records) await mounts.recordMount(owner, request.directory, CALL_MS);
   await mounts.releaseMount(owner, CALL_MS);
 }
 
@@ -55,7 +54,7 @@ Deno.test("every other set of databases, paths or patterns is rejected, also on 
     { ...RECORD, named: [...RECORD.named, { path: "new.db", database: "new" }] },
   ];
   const assertRejected = async (): Promise<void> => {
-    const requests = [PLAIN, { ...PLAIN, changesRecord: true }, mountRequest("web2", "shop", "files")];
+    const requests = [PLAIN, mountRequest("web2", "shop", "files")];
     for (const request of [...requests, ...others.map((each) => directoryRequest("web2", each))]) {
       await rejects(visit(cluster, request), RECORDED);
     }
@@ -146,12 +145,6 @@ Deno.test("an invalid record is rejected", async () => {
   const large = { ...RECORD, excludes: ["x".repeat(LIMITS.mountRecordBytesMax)] };
   await rejects(visit(cluster, directoryRequest("web1", large)), /use fewer patterns/);
   await rejects(visit(cluster, { ...PLAIN, directory: RECORD }), /must name each of the mount's databases/);
-  await rejects(
-    visit(cluster, { ...mountRequest("web1", "files"), directory: { ...RECORD, named: [] } }, false)
-      .then(() => MountedFile.open(mountsOf(cluster), "files"))
-      .then(({ mounts, owner }) => mounts.recordMount(owner, { ...RECORD, named: [] }, CALL_MS)),
-    /started without one/,
-  );
   await visit(cluster, PLAIN);
   await cluster.close();
 });
@@ -180,7 +173,7 @@ Deno.test("the record outlasts restores and rollbacks of its databases, and a re
   await cluster.close();
 });
 
-Deno.test("a copy under another name needs --files too, or an unmark, and keeps its journal mode", async () => {
+Deno.test("a copy under another name has no record, and a database keeps its journal mode", async () => {
   const cluster = await NodeCluster.start(1);
   const node = cluster.node(1);
   const plain = await MountedFile.open(mountsOf(cluster), "shop");
@@ -191,20 +184,16 @@ Deno.test("a copy under another name needs --files too, or an unmark, and keeps 
   deepStrictEqual(shop.bytes.subarray(18, 20), plain.bytes.subarray(18, 20));
   for (const name of ["shop", "files"]) {
     await cluster.finish(node.branch(name, { name: `${name}-test`, timeoutMs: CALL_MS }));
-    await rejects(visit(cluster, mountRequest("web2", `${name}-test`)), COPIED);
   }
   const named = [{ path: "data.db", database: "shop-test" }];
   await visit(cluster, directoryRequest("web2", { ...RECORD, database: "files-test", named }));
-  await rejects(visit(cluster, mountRequest("web2", "shop-test")), COPIED);
-  await cluster.finish(node.clearMark("shop-test", CALL_MS));
-  await visit(cluster, mountRequest("web2", "shop-test"));
   await cluster.close();
 });
 
 Deno.test("dropping the files' database and then unmarking ends the use of --files", async () => {
   const cluster = await startRecorded();
   await cluster.finish(cluster.node(1).dropDatabase("files", CALL_MS));
-  await rejects(visit(cluster, PLAIN), /drop files, and run walraft unmark shop/);
+  await rejects(visit(cluster, PLAIN), RECORDED);
   await cluster.finish(cluster.node(1).clearMark("shop", CALL_MS));
   await visit(cluster, PLAIN);
   await visit(cluster, PLAIN);

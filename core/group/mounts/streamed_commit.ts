@@ -1,10 +1,9 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Milliseconds, PageNumber } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { replicatesFiles } from "../../base/mounts/mount_owner.ts";
 import type { Database } from "../../pages/database.ts";
 import { encodePart, type Frame } from "../../pages/entry_body.ts";
-import { addMark, type MarkKind } from "../../pages/external_mark.ts";
+import { addMark } from "../../pages/external_mark.ts";
 import type { MountCommitPart } from "../../service/mounts.ts";
 import type { EntryAt } from "../writes/commit_queue.ts";
 import { rejected } from "../writes/outside_pages.ts";
@@ -102,13 +101,12 @@ export class StreamedCommit {
   }
 }
 
-function framesOf({ owner, pageNumbers, pages, pageSize }: MountCommitPart): Frame[] {
-  const kind: MarkKind = replicatesFiles(owner) ? "withFiles" : "alone";
+function framesOf({ pageNumbers, pages, pageSize }: MountCommitPart): Frame[] {
   return pageNumbers.map((pageNumber, at) => {
     const bytes = pages.subarray(at * pageSize, (at + 1) * pageSize);
     if (pageNumber > 1) return { pageNumber, bytes };
     const stored = new Uint8Array(bytes);
-    addMark(stored, kind);
+    addMark(stored);
     return { pageNumber, bytes: stored };
   });
 }

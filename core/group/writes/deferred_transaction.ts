@@ -347,7 +347,6 @@ export class DeferredTransaction implements Transaction, Participant {
   #reasonToLock({ needsWriter, mayRehearse, isRowLock }: TransactionRunOptions): LockReason | undefined {
     if (this.#isRetry) return "retry";
     if (needsWriter === true && mayRehearse !== true && isRowLock !== true) return "statement";
-    if (this.#options.client?.guardsForeignKeys === true) return "statement";
     // A transaction whose view has expired can still continue under the lock.
     return this.#snapshot.isUsable ? undefined : "size";
   }

@@ -68,7 +68,7 @@ Deno.test("once a second, a leader sends the membership to spares", async () => 
     bench.driver.role = role;
     return bench.said(() => bench.announcements.tick());
   };
-  const news = [[4, { raftAddress: "a:1", news: { index: 9, membership: "news" } }]];
+  const news = [[4, { news: { index: 9, membership: "news" } }]];
   deepStrictEqual([await tick("follower"), await tick("pre_candidate")], [[], []]);
   deepStrictEqual([await tick("leader"), await tick("leader")], [news, []]);
   bench.clock.advance(1_000);

@@ -4,7 +4,6 @@ import type { Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Caller, Transport } from "../../base/ports.ts";
 import type { Driver } from "../../group/driver.ts";
-import { WRITE_METHODS } from "../../group/group_calls.ts";
 import type { KnownMembers } from "../../group/members/known_members.ts";
 import type { QuorumContact } from "../../group/members/quorum_contact.ts";
 import type { NodeRuntimeOptions } from "../node_runtime_options.ts";
@@ -260,7 +259,7 @@ export class MemberCalls {
 
 /** The methods that carry a client's request. Other calls, such as those for snapshots, never use the request budget. */
 const FOR_CLIENTS: ReadonlySet<string> = new Set<PeerMethod>([
-  ...WRITE_METHODS,
+  "write",
   "write_queued",
   "query",
   "transaction",

@@ -9,10 +9,6 @@ import { encodeRequest, type PeerHandlers, type PeerMethod, servePeerCall } from
 const WRITES = Object.keys(
   {
     write: true,
-    write_for_protocol: true,
-    write_since_0_2: true,
-    write_since_0_3: true,
-    write_existing: true,
     write_queued: true,
   } satisfies Record<Extract<PeerMethod, `write${string}`>, true>,
 );

@@ -43,10 +43,6 @@ Deno.test("a lone DROP TABLE fails while rows refer to the table, unless foreign
 
 Deno.test("the mode guarded runs no action, and its commit fails on new orphans", async () => {
   const database = await open();
-  const client = { foreignKeys: true, guardsForeignKeys: true };
-  for (const sql of [DELETE, "DROP TABLE author"]) {
-    throws(() => database.execute(sql, [], { client }), /FOREIGN KEY constraint failed/);
-  }
   database.inside(modeStatement("guarded"), DELETE, modeStatement("on"));
   throws(() => database.commitTransaction(), /FOREIGN KEY constraint failed/);
   database.inside("INSERT INTO author (id) VALUES (1)");

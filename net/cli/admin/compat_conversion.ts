@@ -111,23 +111,8 @@ async function convert(
   isDry: boolean,
   { client, signal }: ClientContext,
 ): Promise<Conversion> {
-  try {
-    return await request(
-      client,
-      "/v1/compatibility/convert",
-      { database, dry_run: isDry },
-      signal,
-    ) as Conversion;
-  } catch (error) {
-    // Remove after 0.14: a 0.13.0 node lacks the route.
-    if (!isWalraftError(error, "not_found")) throw error;
-    throw new Error(
-      "Cannot convert the settings: a node runs a release before 0.14; upgrade every node first",
-      {
-        cause: error,
-      },
-    );
-  }
+  const body = { database, dry_run: isDry };
+  return await request(client, "/v1/compatibility/convert", body, signal) as Conversion;
 }
 
 /** The client has no methods for a conversion, which only this command needs. A retry finds nothing left to do. */

@@ -5,7 +5,6 @@ import { callLimits } from "../calls/call_limits.ts";
 import { Database } from "../database.ts";
 import { toNodeTimeoutMs } from "../values/call_arguments.ts";
 import type { CallOptions } from "../values/row_types.ts";
-import { isWalraftError } from "../walraft_error.ts";
 import { ROLLBACK, UndoRefused } from "./refusal.ts";
 
 export interface LogEntry {
@@ -40,11 +39,7 @@ export async function readEntries(
   options: CallOptions,
 ): Promise<LogEntry[]> {
   const query = `entries=${count}${lastIndex === undefined ? "" : `&last_index=${lastIndex}`}`;
-  const { changes } = await get(database, `history?${query}`, options).catch((error) => {
-    // Remove after 0.14: a 0.13.0 node does not know the query parameter.
-    if (!isWalraftError(error, "bad_request") || error.details.field !== "query.entries") throw error;
-    throw new UndoRefused("the node runs an older release of walraft; finish the upgrade first");
-  });
+  const { changes } = await get(database, `history?${query}`, options);
   return (changes as (Pick<LogEntry, "index" | "bytes"> & { time: string; transactions: number | null })[])
     .map(({ index, bytes, time, transactions }) => ({
       index,

@@ -24,8 +24,7 @@ export function connectMounts(options: MountConnectionOptions): Mounts & { close
   return {
     async acquireMount(request, timeoutMs) {
       try {
-        const method = request.directory ? "acquire-directory" : "acquire";
-        return (await cluster.call(method, request, timeoutMs)).fields as unknown as MountLease;
+        return (await cluster.call("acquire-directory", request, timeoutMs)).fields as unknown as MountLease;
       } catch (error) {
         if (!(error instanceof NodeError) || error.code !== "database_moved") throw error;
         const urls = redirectOf(error, options.urls);

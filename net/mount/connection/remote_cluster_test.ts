@@ -1,6 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { type AddressInfo, createServer, type Socket } from "node:net";
+import { mountRequest } from "../../../tests/support/mounted_file.ts";
 import { CLUSTER_HEADER, encodeMessage, MESSAGE_BYTES_MAX, MOUNT_TYPE } from "../../common/mount_messages.ts";
 import { connectMounts } from "./mount_connection.ts";
 import { RemoteCluster } from "./remote_cluster.ts";
@@ -108,7 +109,7 @@ Deno.test("RemoteCluster: reads the token again only after a node rejects it", a
 Deno.test("connectMounts(): a redirect without a valid URL is final", async () => {
   await using node = await serve(failure("database_moved", MEMBER, { location: "not a URL" }));
   const mounts = connectMounts({ urls: [node.url] });
-  await rejects(mounts.acquireMount({ key: "k", holder: "h", databases: [] }, WAIT_MS), {
+  await rejects(mounts.acquireMount(mountRequest("web1", "main"), WAIT_MS), {
     code: "fleet_refused",
   })
     .finally(mounts.close);

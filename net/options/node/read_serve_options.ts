@@ -8,7 +8,6 @@ import {
   parseHostPort,
 } from "../../common/host_port.ts";
 import type { TlsFiles } from "../../common/tcp/credentials.ts";
-import { rejectRemovedOption } from "../removed_options.ts";
 import type { ProtocolListener, ServeOptions } from "../../server/serve_options.ts";
 import { OptionReader } from "../option_reader.ts";
 import type { OptionSpec, OptionValues } from "../option_spec.ts";
@@ -126,10 +125,7 @@ export const SERVE_OPTIONS = [
  */
 export function serveOptionsOf(given: Readonly<Record<string, unknown>>): ServeOptions {
   const unknown = Object.keys(given).find((name) => !SERVE_OPTIONS.some((spec) => spec.name === name));
-  if (unknown !== undefined) {
-    rejectRemovedOption(unknown, `--${unknown}`);
-    throw new UsageError(`Unknown option --${unknown}`);
-  }
+  if (unknown !== undefined) throw new UsageError(`Unknown option --${unknown}`);
   const reader = new OptionReader(SERVE_OPTIONS, { flags: { processes: 0, ...given } });
   const options = readServeOptions(reader.valuesOf(SERVE_OPTIONS), reader);
   if (options.fleet !== undefined) {

@@ -171,6 +171,7 @@ for (const { title, refusal, version = PEER_VERSIONS.max, ...options } of MATRIX
     deepEqual([outcome.dialler.code, outcome.listener.code], [refusal, refusal]);
     // The dialer may append advice to the reason that it received.
     ok(outcome.dialler.message.startsWith(outcome.listener.message), "both sides know the same reason");
+    if (refusal === "version") equal(outcome.dialler.message.split("upgrade earlier ones through").length, 2);
     for (const secret of [diallerOptions.secret, ...listenerOptions.secrets]) {
       if (secret !== undefined) ok(!outcome.dialler.message.includes(`"${secret}"`));
     }

@@ -41,10 +41,6 @@ Deno.test("an OFF is rejected if its stream may close unused and the schema has 
   doesNotMatch(await ask([OFF, ...RELOAD, "close"]), ERROR);
   doesNotMatch(await ask(["BEGIN", OFF, ...RELOAD, "COMMIT"], { mayClose: true }), ERROR);
   match(await ask(["DROP TABLE parent"]), /Cannot drop the table parent/);
-  // Remove after 0.14.
-  const remembered = { native: { driver: "python", foreignKeys: "off" } } as const;
-  doesNotMatch(await ask(RELOAD, remembered), ERROR);
-  match(await ask(["PRAGMA foreign_keys = ON"], remembered), /"foreign_keys":"on"/);
   deepStrictEqual(await cluster.rows(1, "SELECT id FROM child"), [[1]]);
   await cluster.finish(service.close());
   await cluster.close();

@@ -48,9 +48,15 @@ const optional = <T>(test: Test<T>) => (value: unknown): value is T | undefined 
 
 const OWNER = { owner: isText };
 const DATABASE = { ...OWNER, database: isText };
-const REQUEST = { key: isText, holder: isText, databases: isDatabases };
 const REPORT = { position: optional(isCount), setAside: optional(isCount) };
-const DIRECTORY = { ...REPORT, directory: isRecord, changesRecord: optional(isFlag) };
+const REQUEST = {
+  key: isText,
+  holder: isText,
+  databases: isDatabases,
+  ...REPORT,
+  directory: isRecord,
+  changesRecord: optional(isFlag),
+};
 const READ = { ...DATABASE, version: isCount, first: isCount, count: isCount };
 const PART = {
   ...DATABASE,
@@ -67,11 +73,8 @@ type Handler = (node: NodeService, message: MountMessage, timeoutMs: Millisecond
 
 const HANDLERS: Readonly<Record<MountMethod, Handler>> = {
   nodes: (node) => Promise.resolve(encodeMessage({ addresses: node.httpAddresses() })),
-  async acquire(node, message, timeoutMs) {
-    return encodeMessage(await node.acquireMount(pick(message, REQUEST), timeoutMs));
-  },
   async "acquire-directory"(node, message, timeoutMs) {
-    return encodeMessage(await node.acquireMount(pick(message, { ...REQUEST, ...DIRECTORY }), timeoutMs));
+    return encodeMessage(await node.acquireMount(pick(message, REQUEST), timeoutMs));
   },
   async record(node, message, timeoutMs) {
     const { owner, record } = pick(message, { ...OWNER, record: isRecord });

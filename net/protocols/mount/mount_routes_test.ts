@@ -25,7 +25,10 @@ Deno.test("MountRoutes: only a valid call for this cluster reaches the node", as
   for (const fields of [{ owner: 1 }, { timeoutMs: -1 }, { timeoutMs: 0.5 }]) {
     strictEqual(await statusOf("renew", fields), 400);
   }
-  strictEqual(await statusOf("acquire", { key: "k", holder: "h", databases: [{ name: "a" }] }), 400);
+  strictEqual(
+    await statusOf("acquire-directory", { key: "k", holder: "h", databases: [{ name: "a" }] }),
+    400,
+  );
   const statusWith = (change: object) =>
     statusOf("access", { database: "a", access: { path: "/a.db", mode: 0o777, uid: 1, gid: 1, ...change } });
   strictEqual(await statusWith({}), 200);

@@ -334,7 +334,6 @@ const CALLS: {
   fleetStep: ["admin", (node) => node.fleetStep("survey", {}, 1_000)],
   takeOverArchive: ["admin", (node) => node.takeOverArchive("1-a")],
   runsHere: ["nothing", (node) => node.runsHere("read")],
-  mayHaveOlderLeader: ["nothing", (node) => node.mayHaveOlderLeader()],
   isReady: ["nothing", (node) => node.isReady()],
   metrics: ["monitor", (node) => node.metrics()],
 };

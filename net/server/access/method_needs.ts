@@ -54,7 +54,6 @@ export const NEEDS: { readonly [K in keyof NodeService]: "nothing" | Rule<K> } =
   clusterId: "nothing",
   isReady: "nothing",
   runsHere: "nothing",
-  mayHaveOlderLeader: "nothing",
   mayAwaitRestore: "nothing",
   httpAddresses: "nothing",
   traits: "nothing",

@@ -1,14 +1,15 @@
+import type { StoredChange } from "../../../core/base/tables/compatibility_table.ts";
 import type { MaybePromise } from "../../../core/base/async/maybe_promise.ts";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { databaseMoved } from "../../../core/base/failures/move_errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
-import type { OwnerCompatibility, RemoteCompatibility } from "../sessions/compatibility.ts";
+import type { RemoteCompatibility } from "../sessions/compatibility.ts";
 import type { RelayedCallsDeps } from "./relayed_calls.ts";
 
 interface Known {
   /** Undefined if no other cluster has the database. */
-  settings?: OwnerCompatibility | undefined;
+  settings?: StoredChange | undefined;
   untilMs: Milliseconds;
   reading?: Promise<void> | undefined;
 }
@@ -26,7 +27,7 @@ export class OwnerSettings implements RemoteCompatibility {
     this.#deps = deps;
   }
 
-  get(database: string): OwnerCompatibility | undefined {
+  get(database: string): StoredChange | undefined {
     return this.#known.get(database)?.settings;
   }
 

@@ -1,4 +1,5 @@
 /** The messages between a node that relays and a node of the owning cluster. README.md describes the format. */
+import type { StoredChange } from "../../../core/base/tables/compatibility_table.ts";
 import type { ErrorRecord } from "../../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../../core/base/ids.ts";
 import type { MovedName } from "../../../core/base/names/moved_names.ts";
@@ -15,7 +16,6 @@ import type {
 } from "../../../core/service/sql.ts";
 import type { SpooledResult } from "../../../core/sql/values.ts";
 import type { Credential } from "../../common/principal.ts";
-import type { OwnerCompatibility } from "../sessions/compatibility.ts";
 
 export const RELAY_PATH = "/v1/fleet/relay";
 /** The value of the `upgrade` header. A request field that an older owner must not ignore needs a new version. */
@@ -51,7 +51,7 @@ export interface RelayMethods {
   read_spooled: Method<{ readonly result: SpooledResult; readonly part: number }, Uint8Array>;
   close_spooled: Method<{ readonly result: SpooledResult }, null>;
   /** Returns the compatibility settings that apply to the database. */
-  settings: Method<OfDatabase, OwnerCompatibility>;
+  settings: Method<OfDatabase, StoredChange>;
 
   // The following calls concern a whole cluster.
   /** Returns whether the cluster serves the database. It never needs the fleet's store. */

@@ -6,7 +6,7 @@ import type { Clock } from "../../../core/base/ports.ts";
 import { replacing } from "../../../core/base/replacing.ts";
 import type { TransactionCall, TransactionResponse } from "../../../core/node/calls/peer_calls.ts";
 import { RemoteTransaction } from "../../../core/node/calls/remote_transactions.ts";
-import { optionsToComments } from "../../../core/node/calls/option_comments.ts";
+import { optionsToComments } from "./option_comments.ts";
 import { RoutedTransaction } from "../../../core/node/fleet/routed_transaction.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
 import type {

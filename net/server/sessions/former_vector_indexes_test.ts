@@ -1,5 +1,4 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { PEER_VERSIONS } from "../../../core/base/versions.ts";
 import { addMark } from "../../../core/pages/external_mark.ts";
 import { ClientCluster } from "../../../tests/support/client_cluster.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
@@ -27,21 +26,12 @@ async function requireWorking(db: Database): Promise<void> {
   deepStrictEqual((await db.query("SELECT id FROM vector_top_k('near', '[1,2]', 1)")).rows, [{ id: 1 }]);
 }
 
-Deno.test("a former vector index is rewritten once every node is upgraded, and again after a rollback", async () => {
-  const cluster = await NodeCluster.start(3);
-  const restartThird = async (): Promise<void> => {
-    await cluster.restart(3);
-    await cluster.until(() => cluster.node(3).isReady());
-  };
-  cluster.network.versions.set(3, PEER_VERSIONS.min);
-  await restartThird();
+Deno.test("a former vector index is rewritten at a session's first write, and again after a rollback", async () => {
+  const cluster = await NodeCluster.start(1, { retainMs: 60_000 });
+  const file = ReadableStream.from([await formerFile()]);
+  const { index } = await cluster.finish(cluster.node(1).restore("main", file, 10_000));
   const { db } = new ClientCluster(cluster);
-  const { index } = await cluster.finish(db.batch(SCHEMA));
-  await cluster.finish(requireWorking(db));
   strictEqual(await cluster.finish(definitionIn(db)), FORMER);
-
-  cluster.network.versions.delete(3);
-  await restartThird();
   await cluster.finish(requireWorking(db));
   strictEqual(await cluster.finish(definitionIn(db)), CURRENT);
   await cluster.finish(db.rollback({ asOf: index }));

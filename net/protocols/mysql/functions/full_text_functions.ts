@@ -1,8 +1,8 @@
 /** The functions behind MATCH … AGAINST. See `sql/calls/full_text.ts`. */
 import { RecentMap } from "../../../../core/base/collections/recent_map.ts";
 import type { SqlValue } from "../../../../core/sql/values.ts";
-import { FullTextSearch, SearchFlag } from "../values/full_text.ts";
-import { type Functions, lenient, numberOf, strict, textOf } from "./arguments.ts";
+import { FullTextSearch } from "../values/full_text.ts";
+import { type Functions, lenient, numberOf, textOf } from "./arguments.ts";
 
 /** Parsed searches are cached, because a query applies the same few searches to every row. */
 const SEARCHES_MAX = 8;
@@ -45,15 +45,5 @@ export const FULL_TEXT_FUNCTIONS: Functions = {
     "executor",
     ([text, flags, ...columns], stop) =>
       JSON.stringify([ANY_ROW, ...searchOf(text, flags).termsIn(columns.map(textOf), checkOf(stop))]),
-  ),
-  /** Remove after 0.14: a 0.13.0 node uses this while it does not know another node's version. */
-  match_against: strict(
-    3,
-    "executor",
-    ([column, text, isBoolean], stop) =>
-      score(
-        [null, text!, numberOf(isBoolean) | SearchFlag.unknownParser | SearchFlag.substrings, column!],
-        stop,
-      ),
   ),
 };

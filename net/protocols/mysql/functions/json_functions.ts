@@ -227,16 +227,6 @@ export const JSON_FUNCTIONS: Functions = {
     const text = textOf(value);
     return /^".*"$/s.test(text) ? parseJson(text) as string : text;
   }),
-  /** Remove after 0.14: a 0.13.0 node calls this while it does not know another node's version. */
-  json_value: atPath((value) =>
-    isNumber(value)
-      ? numberOfDigits(printJson(value))
-      : typeof value === "boolean"
-      ? flag(value)
-      : typeof value === "string"
-      ? value
-      : null
-  ),
 };
 
 function isOne(mode: Given): boolean {

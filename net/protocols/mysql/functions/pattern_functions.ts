@@ -99,10 +99,7 @@ export const PATTERN_FUNCTIONS: Functions = {
   ),
 };
 
-/**
- * SQLite calls this function for `text REGEXP pattern`, on every protocol. It respects case, except in MySQL's
- * `sqlite` dialect. Older nodes mark that dialect's statements in the same way when they forward them.
- */
+/** SQLite calls this function for `text REGEXP pattern`, on every protocol. It respects case. */
 export const REGEXP_OPERATOR: AddedFunction = {
   isDeterministic: true,
   place: "executor",
@@ -110,8 +107,6 @@ export const REGEXP_OPERATOR: AddedFunction = {
     if (pattern === null || text === null) return null;
     return flag(expression(pattern, text, "c").find(textOf(text), 0, stop) !== undefined);
   },
-  runUntyped: ([pattern = null, text = null], stop) =>
-    PATTERN_FUNCTIONS["regexp_like"]!.run([text, pattern], stop),
 };
 
 /**

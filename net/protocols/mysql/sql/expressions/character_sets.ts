@@ -19,7 +19,7 @@ export function inOwnBytes(context: Context, value: Value): Value {
       inexact("Reading the bytes of non-ASCII latin1 text"),
     );
   }
-  return context.facts.mayHaveOlderLeader?.() === true ? value : added(BINARY, "latin1_bytes", value);
+  return added(BINARY, "latin1_bytes", value);
 }
 
 /**

@@ -105,7 +105,7 @@ function likeText(context: Context, text: Value, whole: Value, pattern: Value, e
       : withoutAccentedText(context, accented, [text, pattern]);
     return builtIn(BOOLEAN, "iif", accented, 1, unsure);
   }
-  if (plainOrder === undefined || context.facts.mayHaveOlderLeader?.() === true) return accented;
+  if (plainOrder === undefined) return accented;
   return test((value) => {
     if (value !== text && isAsciiPattern) return value;
     const own = added(TEXT, "plain_letters", value, `'${plainOrder}'`);

@@ -1,7 +1,6 @@
 /**
- * Options that no longer exist. Unknown flags and config keys are rejected anyway, so for them this table only
- * adds the replacement. Unknown variables are ignored, because other programs also set `WALRAFT_*` names, so
- * a removed variable would be ignored silently without its row. Remove after 0.14.
+ * Rejects the environment variables of options that no longer exist. Unknown flags and config keys are rejected
+ * anyway, but unknown variables are ignored, because other programs also set `WALRAFT_*` names.
  */
 import { UsageError } from "../common/usage_error.ts";
 import { environmentName } from "./option_spec.ts";
@@ -45,20 +44,15 @@ export const REMOVED_OPTIONS: ReadonlyMap<string, RemovedOption> = new Map([
   }],
 ]);
 
-/** Throws UsageError if `name` is a removed option. `origin` names the flag, variable or config key. */
-export function rejectRemovedOption(name: string, origin: string): void {
-  const removed = REMOVED_OPTIONS.get(name);
-  if (removed === undefined) return;
-  throw new UsageError(`Cannot use ${origin}: the option no longer exists; ${removed.advice}`);
-}
-
 /** Throws UsageError if the environment sets a removed option of this command. An empty variable is unset. */
 export function rejectRemovedVariables(
   command: string,
   environment: Readonly<Record<string, string | undefined>>,
 ): void {
-  for (const [name, { commands }] of REMOVED_OPTIONS) {
+  for (const [name, { commands, advice }] of REMOVED_OPTIONS) {
     const variable = environmentName(name);
-    if (commands.includes(command) && environment[variable]) rejectRemovedOption(name, variable);
+    if (commands.includes(command) && environment[variable]) {
+      throw new UsageError(`Cannot use ${variable}: the option no longer exists; ${advice}`);
+    }
   }
 }

@@ -1,7 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { optionsFromComments, optionsToComments } from "./option_comments.ts";
-import { encodeExactly } from "./peer_calls.ts";
 
 const sql = "INSERT INTO t VALUES (0)";
 const options = { dqliteSettings: ["ignore_check_constraints"] } as const;
@@ -24,7 +23,7 @@ Deno.test("options become comments and back in queries, writes and transaction s
   equal(optionsFromComments(null), null);
 });
 
-Deno.test("a leader takes a follower's options from their field, and from comments only if 0.13.0 sends those", async () => {
+Deno.test("a leader takes a follower's options from their field, and never from comments", async () => {
   const cluster = await NodeCluster.start(2);
   await cluster.execute("CREATE TABLE t (a CHECK (a > 0))");
   for (let run = 0; run < 5; run++) {
@@ -33,12 +32,5 @@ Deno.test("a leader takes a follower's options from their field, and from commen
   for (const text of [sql, COMMENTED]) {
     await rejects(cluster.execute(text, "main", 2), { code: "constraint_failed" });
   }
-
-  // Remove after 0.14.
-  const statements = [{ sql: COMMENTED, parameters: [] }];
-  const request = { database: "main", kind: "execute", statements, format: "json", rowShape: "arrays" };
-  const body = encodeExactly({ timeoutMs: 5_000, request });
-  await cluster.finish(cluster.node(1).member.onCall({ id: 2, version: 14 }, "write_for_protocol", body));
-  deepEqual(await cluster.rows(1, "SELECT count(*) FROM t"), [[6]]);
   await cluster.close();
 });

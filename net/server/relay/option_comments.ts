@@ -1,13 +1,10 @@
-/**
- * Converts a call's `StatementOptions` to and from comments, for version 1 of the relay.
- * Remove after 0.14 its use for peers, because 0.13.0 sends comments to a node whose version it does not know.
- */
+/** Converts a call's `StatementOptions` to and from comments, for version 1 of the relay. */
 import {
   cacheKeyOf,
   peerOptionsIn,
   type SqlWithOptions,
   withComments,
-} from "../../sql_text/statement_options.ts";
+} from "../../../core/sql_text/statement_options.ts";
 
 /** The places where a query, a write and a transaction step have their SQL. */
 interface SqlFields extends Partial<SqlWithOptions> {

@@ -1,4 +1,4 @@
-import type { GroupId, PageNumber } from "../base/ids.ts";
+import type { PageNumber } from "../base/ids.ts";
 import type { View } from "../pages/database.ts";
 import type { CrcState } from "./ltx/crc64.ts";
 import type { LtxHeader } from "./ltx/header.ts";
@@ -13,5 +13,5 @@ export interface ArchiveExecutors {
     comparePages(view: View, file: string, first: PageNumber, count: number): Promise<PageNumber | undefined>;
   };
   /** Applies an archive file to a `.db` file. Both paths are relative to the group's directory. */
-  unpack(groupId: GroupId, files: { readonly ltx: string; readonly into: string }): Promise<LtxHeader>;
+  unpack(files: { readonly ltx: string; readonly into: string }): Promise<LtxHeader>;
 }

@@ -12,10 +12,7 @@ export type Term = number;
 /** Identifies a node in the cluster. The leader assigns IDs and never reuses them. */
 export type NodeId = number;
 
-/** Identifies a Raft group on this node. Each group has its own log and databases. */
-export type GroupId = number;
-
-/** The index of the log entry that created the database. Unlike the name, it is never reused within a group. */
+/** The index of the log entry that created the database. Unlike the name, it is never reused. */
 export type DatabaseId = number;
 
 /** One-based SQLite page number. */

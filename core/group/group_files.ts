@@ -3,7 +3,7 @@ import { UnarchivedPages } from "../archive/write/unarchived_pages.ts";
 import { bufferLimits } from "../base/resources/buffer_limits.ts";
 import type { MemoryShares } from "../base/resources/memory_budget.ts";
 import { NodeError } from "../base/errors.ts";
-import type { GroupId, LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
+import type { LogIndex, Milliseconds, NodeId } from "../base/ids.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Clock, Disk, EventSink, Random } from "../base/ports.ts";
 import { DamageError } from "../log/corruption.ts";
@@ -24,7 +24,6 @@ import { finishRenames, settleFileNames } from "./storage/file_names.ts";
 import { finishSnapshot, MANIFEST_PATH, removeManifest } from "./storage/snapshot_files.ts";
 
 interface GroupFilesOptions {
-  readonly groupId: GroupId;
   readonly clusterId: string;
   readonly nodeId: NodeId;
   /** The disk that stores all of the group's files. */
@@ -99,7 +98,7 @@ export async function openGroupFiles(options: GroupFilesOptions): Promise<GroupF
 
 /** Scans the log once to rebuild the page index and the membership. */
 async function readLog(
-  { groupId, clusterId, disk, events, logBytesMax, archive, memory }: GroupFilesOptions,
+  { clusterId, disk, events, logBytesMax, archive, memory }: GroupFilesOptions,
   hardState: HardStateFile,
 ) {
   const checkpoints = readCheckpoints(disk);
@@ -109,7 +108,7 @@ async function readLog(
   const { base } = hardState;
   const beginning = base === undefined ? EMPTY_MEMBERSHIP : decodeMembership(base.membership);
   const changed = archive === undefined ? undefined : new UnarchivedPages();
-  let store = new PageStore(checkpoints, catalog, groupId, changed);
+  let store = new PageStore(checkpoints, catalog, changed);
   let membership = beginning;
   const { log, recovery, restarted } = await Log.open(disk, {
     clusterId,
@@ -126,7 +125,7 @@ async function readLog(
   });
   if (restarted) {
     // A snapshot replaces the previous contents of the log.
-    store = new PageStore(checkpoints, catalog, groupId, changed);
+    store = new PageStore(checkpoints, catalog, changed);
     membership = beginning;
   }
   const commitIndex = Math.max(

@@ -290,7 +290,7 @@ export class Past {
   async #fetch(database: string, asOf: AsOf, into: string, reason: NodeError): Promise<RestoredDatabase> {
     const { archive, disk, pool, store, clusterId } = this.#deps;
     if (archive === undefined) throw reason;
-    const unpack = (files: { ltx: string; into: string }) => pool.unpack(store.groupId, files);
+    const unpack = (files: { ltx: string; into: string }) => pool.unpack(files);
     const options = { database, asOf, clusterHash: clusterHashOf(clusterId), into };
     const fetches = [...this.#fetches];
     const own = asOf.tokenCreatedMs === undefined ? [] : fetches.filter((each) => each.database === database);

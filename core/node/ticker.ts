@@ -15,14 +15,14 @@ interface Waiting {
 /** Enforces time limits while requests are waiting. On an idle node it sets no timer. */
 export class Ticker {
   readonly #clock: Clock;
-  readonly #groups: ReadonlyMap<unknown, Waiting>;
+  readonly #group: () => Waiting;
   #cancel: (() => void) | undefined;
   #stopped = false;
 
-  /** @param groups a live map that is read on every check */
-  constructor(clock: Clock, groups: ReadonlyMap<unknown, Waiting>) {
+  /** @param group returns the group, which is created after its ticker */
+  constructor(clock: Clock, group: () => Waiting) {
     this.#clock = clock;
-    this.#groups = groups;
+    this.#group = group;
   }
 
   /** Schedules a check, because a request may have started waiting. */
@@ -30,14 +30,14 @@ export class Ticker {
     if (this.#cancel !== undefined || this.#stopped) return;
     this.#cancel = this.#clock.after(TICK_MS, () => {
       this.#cancel = undefined;
-      for (const group of this.#groups.values()) group.expireWaiting();
+      this.#group().expireWaiting();
       this.tick();
     });
   }
 
   /** Called on every node tick, because an open transaction can start waiting without a call to `watch`. */
   tick(): void {
-    for (const { waitingCount } of this.#groups.values()) if (waitingCount > 0) this.watch();
+    if (this.#group().waitingCount > 0) this.watch();
   }
 
   stop(): void {

@@ -12,7 +12,7 @@ Deno.test("Ticker checks time limits while requests are waiting, and otherwise s
     },
     expireWaiting: () => void seen.push(clock.nowMs()),
   };
-  const ticker = new Ticker(clock, new Map([[0, group]]));
+  const ticker = new Ticker(clock, () => group);
   strictEqual(clock.nextDueMs(), undefined);
   ticker.watch();
   ticker.watch();

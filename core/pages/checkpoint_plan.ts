@@ -1,4 +1,4 @@
-import type { DatabaseId, GroupId, LogIndex } from "../base/ids.ts";
+import type { DatabaseId, LogIndex } from "../base/ids.ts";
 import type { CheckpointCopy } from "./checkpoint_file.ts";
 import { type CheckpointMeta, databaseFile } from "./checkpoint_meta.ts";
 import type { Database } from "./database.ts";
@@ -7,7 +7,6 @@ import type { FeedChunk } from "./feed.ts";
 
 /** A request to update a database's `.db` file to its state at `index`. */
 export interface CheckpointOrder {
-  readonly groupId: GroupId;
   readonly databaseId: DatabaseId;
   readonly index: LogIndex;
   readonly file: string;
@@ -26,9 +25,8 @@ export interface BranchOrder extends CheckpointOrder {
 
 /** @param index must not exceed the published index or the oldest index at which a view can still be opened */
 export function orderCheckpoint(database: Database, index: LogIndex): CheckpointOrder {
-  const { groupId, id: databaseId, fileName, pageSize, checkpoint, feed } = database;
+  const { id: databaseId, fileName, pageSize, checkpoint, feed } = database;
   return {
-    groupId,
     databaseId,
     index,
     file: databaseFile(fileName),

@@ -50,7 +50,7 @@ Deno.test("Database rejects an older checkpoint, and closing a view twice", () =
 });
 
 Deno.test("Database serves retained history and rejects older views", () => {
-  const shared = { groupId: 0, historyFrom: 3, held: new Set<Database>(), uncopied: new Map() };
+  const shared = { historyFrom: 3, held: new Set<Database>(), uncopied: new Map() };
   const database = new Database(1, "main", PAGE, true, undefined, shared);
   for (let index = 2; index <= 6; index++) append(database, index);
   database.publish(6);

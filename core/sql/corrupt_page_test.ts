@@ -196,7 +196,7 @@ Deno.test("SqlPool forwards corrupt page reports", () => {
     onCorruptPage: (report) => reports.push(report),
   });
   const corruption = { place: "file", path: "db/main.db", pageNumber: 3, at: 9, expected: 1 } as const;
-  const report = { kind: "page_damaged", groupId: 0, databaseId: 2, corruption } as const;
+  const report = { kind: "page_damaged", databaseId: 2, corruption } as const;
   pool.supervisor.warm();
   for (const respond of executors) respond(report);
   deepStrictEqual(reports, [report]);

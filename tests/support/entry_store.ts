@@ -16,7 +16,7 @@ export class EntryStore {
   readonly #bodies = new Map<number, Uint8Array>();
 
   constructor(changes?: PageChanges) {
-    this.store = new PageStore([], undefined, 0, changes);
+    this.store = new PageStore([], undefined, changes);
   }
 
   append(body: Uint8Array, publishes = true): number {

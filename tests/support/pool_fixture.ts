@@ -100,7 +100,6 @@ export class ScriptedExecutor {
 /** An empty checkpoint. */
 export const COPY: CheckpointOrder = {
   ...{
-    groupId: 0,
     databaseId: 1,
     index: 1,
     file: "db/main.db",

@@ -178,7 +178,7 @@ export class ScriptedArchive extends EntryStore {
       return new FilePages({ pageSize: view.database.pageSize, readPage }, fileShapeOf(view));
     };
     return {
-      unpack: (_: number, { ltx, into }: { ltx: string; into: string }) =>
+      unpack: ({ ltx, into }: { ltx: string; into: string }) =>
         this.script.call("unpack").then(() => unpackFile(this.disk, ltx, into)),
       pages: {
         packPages: (view: View, numbers: Uint32Array, crc: CrcState) =>

@@ -75,7 +75,7 @@ export class StoreFixture {
     const random = new SeededRandom(7);
     return new ExecutorCore({
       engineFor: enginesOf(),
-      diskOf: () => this.disk,
+      disk: this.disk,
       clock: this.clock,
       random,
       jobToStop: () => 0,
@@ -109,7 +109,6 @@ export class StoreFixture {
     const updates = isNew || this.#batchNumber % 2 === 0 ? this.#writer.readAll() : [];
     await this.#executor.handle({
       kind: "write",
-      groupId: 0,
       jobId: this.#nextJobId++,
       databaseId: database.id,
       batchNumber: this.#batchNumber,
@@ -174,7 +173,6 @@ export class StoreFixture {
     this.#reader ??= new FeedCursor(database, "published");
     await this.#executor.handle({
       kind: "read",
-      groupId: 0,
       jobs: [{
         ...what,
         jobId: this.#nextJobId++,
@@ -197,7 +195,7 @@ export class StoreFixture {
 
   /** Applies an archive file to a `.db` file. Both arguments are paths on the simulated disk. */
   async unpack(ltx: string, into: string): Promise<unknown> {
-    await this.#executor.handle({ kind: "unpack", groupId: 0, jobId: this.#nextJobId++, ltx, into });
+    await this.#executor.handle({ kind: "unpack", jobId: this.#nextJobId++, ltx, into });
     const response = this.#responses.pop();
     if (response?.kind !== "job_done") throw new Error(`Expected job_done, got ${response?.kind}`);
     if (!response.outcome.ok) throw fromErrorRecord(response.outcome.error);

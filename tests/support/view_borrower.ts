@@ -136,7 +136,7 @@ export class ViewBorrower {
     this.views = new BorrowedViews({
       ...SQL_ADDITIONS,
       engineFor: ENGINES,
-      diskOf: () => disk,
+      disk,
       random: new SeededRandom(id),
       sessionBytesMax,
       clock: ownClock,

@@ -10,7 +10,7 @@ import type { ArchivedView, DatabaseArchive } from "../write/database_archive.ts
 
 export interface VerifyDeps {
   readonly store: ObjectStore;
-  readonly pages: Pick<PageStore, "find" | "groupId">;
+  readonly pages: Pick<PageStore, "find">;
   readonly pool: Pick<ArchiveExecutors, "pages" | "unpack">;
   readonly disk: Disk;
   readonly foreignFiles: () => Promise<IsForeign>;
@@ -71,14 +71,14 @@ export async function findVerificationFailure(
  * @throws if the object store fails
  */
 async function restore(
-  { store, disk, pool, pages }: VerifyDeps,
+  { store, disk, pool }: VerifyDeps,
   options: RestoreDatabaseOptions,
 ): Promise<RestoredDatabase | string> {
   try {
     const restored = await restoreDatabase({
       store,
       disk,
-      unpack: (files) => pool.unpack(pages.groupId, files),
+      unpack: (files) => pool.unpack(files),
     }, options);
     for (const [file, reason] of restored.damaged) return `${file} cannot be used: ${reason}`;
     return restored;

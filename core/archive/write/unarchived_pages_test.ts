@@ -23,7 +23,7 @@ class Bench {
   #index = 0;
 
   constructor(checkpoints: StoredCheckpoint[] = [], catalog?: Catalog) {
-    this.store = new PageStore(checkpoints, catalog, 0, this.changed);
+    this.store = new PageStore(checkpoints, catalog, this.changed);
   }
 
   append(body: Uint8Array, publish = true): number {

@@ -1,4 +1,4 @@
-import type { DatabaseId, GroupId, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
 import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_options.ts";
@@ -21,12 +21,7 @@ interface Approval {
 interface KnownText {
   readonly number: number;
   /** The approval's key for the latest database. A new string would have to be hashed for each lookup. */
-  latest?: DatabaseKey & { readonly key: string };
-}
-
-export interface DatabaseKey {
-  readonly groupId: GroupId;
-  readonly id: DatabaseId;
+  latest?: { readonly id: DatabaseId; readonly key: string };
 }
 
 /**
@@ -45,45 +40,43 @@ export class InlineStatements {
   }
 
   add(statement: InlineSql): void {
-    const { groupId, databaseId, schemaCookie } = statement;
+    const { databaseId, schemaCookie } = statement;
     const text = cacheKeyOf(statement);
     if (this.#texts.get(text) === undefined) this.#texts.set(text, { number: ++this.#lastNumber });
-    const key = this.#keyOf({ groupId, id: databaseId }, statement);
+    const key = this.#keyOf(databaseId, statement);
     if (this.#approvals.get(key)?.schemaCookie === schemaCookie) return;
     this.#approvals.set(key, { schemaCookie, pauseMs: 0, resumeMs: 0 });
   }
 
   /** Returns the schema version under which the statement may run inline, if there is one. */
-  schemaCookie(database: DatabaseKey, statement: SqlWithOptions): number | undefined {
-    const approval = this.#approvals.get(this.#keyOf(database, statement));
+  schemaCookie(id: DatabaseId, statement: SqlWithOptions): number | undefined {
+    const approval = this.#approvals.get(this.#keyOf(id, statement));
     const isPaused = approval !== undefined && approval.pauseMs > 0 &&
       this.#clock.nowMs() < approval.resumeMs;
     return isPaused ? undefined : approval?.schemaCookie;
   }
 
-  finished(database: DatabaseKey, statement: SqlWithOptions): void {
-    const approval = this.#approvals.get(this.#keyOf(database, statement));
+  finished(id: DatabaseId, statement: SqlWithOptions): void {
+    const approval = this.#approvals.get(this.#keyOf(id, statement));
     if (approval !== undefined) approval.pauseMs = Math.floor(approval.pauseMs * 0.9);
   }
 
   /** Suspends the approval of a query that the guard stopped. */
-  stopped(database: DatabaseKey, statement: SqlWithOptions): void {
-    const approval = this.#approvals.get(this.#keyOf(database, statement));
+  stopped(id: DatabaseId, statement: SqlWithOptions): void {
+    const approval = this.#approvals.get(this.#keyOf(id, statement));
     if (approval === undefined) return;
     approval.pauseMs = Math.min(Math.max(PAUSE_MS.min, approval.pauseMs * 4), PAUSE_MS.max);
     approval.resumeMs = this.#clock.nowMs() + approval.pauseMs;
   }
 
-  delete(database: DatabaseKey, statement: SqlWithOptions): void {
-    this.#approvals.delete(this.#keyOf(database, statement));
+  delete(id: DatabaseId, statement: SqlWithOptions): void {
+    this.#approvals.delete(this.#keyOf(id, statement));
   }
 
-  #keyOf({ groupId, id }: DatabaseKey, statement: SqlWithOptions): string {
+  #keyOf(id: DatabaseId, statement: SqlWithOptions): string {
     const text = this.#texts.get(cacheKeyOf(statement));
     if (text === undefined) return "";
-    if (text.latest?.id !== id || text.latest.groupId !== groupId) {
-      text.latest = { groupId, id, key: `${groupId} ${id} ${text.number}` };
-    }
+    if (text.latest?.id !== id) text.latest = { id, key: `${id} ${text.number}` };
     return text.latest.key;
   }
 }

@@ -79,7 +79,7 @@ export class InlineTransactions {
     // A new session is stricter about reserved rowids, so it might not be able to repeat such a step.
     if (recorded !== undefined) return false;
     if (SAVEPOINT_STATEMENT.test(sql)) return true;
-    const cookie = this.#statements.schemaCookie(database, step.statement);
+    const cookie = this.#statements.schemaCookie(database.id, step.statement);
     if (cookie === undefined) return false;
     this.#stateOf(database).schemaCookie = cookie;
     return cookie === (sessionCookie ?? cookie);

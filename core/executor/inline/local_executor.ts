@@ -1,4 +1,4 @@
-import type { GroupId, LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { Clock, Disk, EndOfTurn, EventSink, Random } from "../../base/ports.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import type { Database } from "../../pages/database.ts";
@@ -32,13 +32,13 @@ export interface InlineWorkOptions {
 }
 
 export interface LocalExecutorOptions extends InlineWorkOptions {
-  readonly diskOf: (groupId: GroupId) => Disk;
+  readonly disk: Disk;
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
   readonly random: Random;
   readonly events: EventSink;
   readonly statistics?: StatementStatistics;
-  readonly segments: (groupId: GroupId) => Segments;
+  readonly segments: () => Segments;
   /** Receives the results of each batch or step, usually before `post` returns. */
   readonly onResults: (results: WriteResults | TransactionResults) => void;
   /** See `WriterClosed`. */
@@ -124,12 +124,12 @@ export class LocalExecutor implements Executor {
 
   async #load(): Promise<void> {
     this.#isLoading = true;
-    const { load, cacheKib, events, clock, onResults, onWriterClosed, diskOf, random } = this.#options;
+    const { load, cacheKib, events, clock, onResults, onWriterClosed, disk, random } = this.#options;
     try {
       const makeCore = await load();
       if (this.#isStopped) return;
       this.#core = makeCore({
-        diskOf,
+        disk,
         random,
         sessionBytesMax: Math.floor(this.#bytesMax * (1 - JOURNAL_SHARE)),
         ...this.#runner.coreOptions(clock, cacheKib),
@@ -166,9 +166,9 @@ export class LocalExecutor implements Executor {
 
   /** Returns the approval to run a statement inline, if there is one. */
   inlineSql(database: Database, { sql, options }: SqlWithOptions): InlineSql | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(database, { sql, options });
+    const schemaCookie = this.#runner.statements.schemaCookie(database.id, { sql, options });
     if (schemaCookie === undefined) return undefined;
-    return { groupId: database.groupId, databaseId: database.id, sql, options, schemaCookie };
+    return { databaseId: database.id, sql, options, schemaCookie };
   }
 
   /** See `TurnBudget.shouldWait`. */
@@ -184,7 +184,7 @@ export class LocalExecutor implements Executor {
 
   /** Like `read`, for a result that may be discarded. Metrics and statistics omit it until it is accepted. */
   readUncounted(database: Database, query: InlineQuery, viewIndex: LogIndex): InlineRun | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(database, query);
+    const schemaCookie = this.#runner.statements.schemaCookie(database.id, query);
     if (schemaCookie === undefined || this.turn.isSpent) return undefined;
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
@@ -208,7 +208,7 @@ export class LocalExecutor implements Executor {
     schemaCookie: number,
   ): EncodedFields | undefined {
     const kind = sessionKindOf(query);
-    const session = this.#core?.reader(database, kind);
+    const session = this.#core?.reader(database.id, kind);
     if (session === undefined) {
       if (this.#mayOpen && !this.#openingReaders.has(database)) void this.#openReader(database, kind);
       return undefined;
@@ -219,9 +219,9 @@ export class LocalExecutor implements Executor {
       this.#failed(database, error);
       return undefined;
     }
-    const fields = this.#runner.query(session, database, query, viewIndex, schemaCookie);
+    const fields = this.#runner.query(session, database.id, query, viewIndex, schemaCookie);
     // Measure the session again, because the query may have enlarged it.
-    this.#core?.reader(database, kind);
+    this.#core?.reader(database.id, kind);
     return fields;
   }
 
@@ -246,7 +246,7 @@ export class LocalExecutor implements Executor {
     const core = this.#core;
     const isSmall = database.pageCount * database.pageSize <= ADOPTED_BYTES_MAX;
     if (core === undefined || !isSmall || !core.hasSpace || this.turn.isSpent) return false;
-    return core.reader(database) === undefined && !this.#openingReaders.has(database);
+    return core.reader(database.id) === undefined && !this.#openingReaders.has(database);
   }
 
   async #openReader(database: Database, kind?: SessionKind): Promise<void> {
@@ -258,7 +258,7 @@ export class LocalExecutor implements Executor {
         await sleep(clock, 0);
         if (!this.slot.follows(database)) return;
       }
-      await this.#core?.openReader(database, kind);
+      await this.#core?.openReader(database.id, kind);
     } catch (error) {
       this.#failed(database, error);
     } finally {
@@ -280,8 +280,8 @@ export class LocalExecutor implements Executor {
   #follow(database: Database): boolean {
     const { slot } = this;
     const cursor = slot.follow(database, this.#bytesMax);
-    if (!cursor.isCurrent || !slot.knowsSegments(database.groupId)) {
-      slot.post({ kind: "read", groupId: database.groupId, jobs: [], updates: [cursor.read()] });
+    if (!cursor.isCurrent || !slot.knowsSegments) {
+      slot.post({ kind: "read", jobs: [], updates: [cursor.read()] });
     }
     return cursor.isCurrent;
   }
@@ -294,7 +294,7 @@ export class LocalExecutor implements Executor {
       // A dry run recompiles statements, which is too slow to do inline.
       if (isDry === true) return undefined;
       for (const statement of statements) {
-        const cookie = this.#runner.statements.schemaCookie(database, statement);
+        const cookie = this.#runner.statements.schemaCookie(database.id, statement);
         if (cookie === undefined || cookie !== (schemaCookie ??= cookie)) return undefined;
         if (++count > STATEMENTS_MAX) return undefined;
       }
@@ -331,7 +331,7 @@ export class LocalExecutor implements Executor {
    * @param failed a request that could not finish inline
    */
   sendAway(database: Database, failed?: WriteJob): void {
-    for (const statement of failed?.statements ?? []) this.#runner.statements.delete(database, statement);
+    for (const statement of failed?.statements ?? []) this.#runner.statements.delete(database.id, statement);
     this.transactions.left(database);
     if (!this.#options.isEager) this.#away.set(database, this.#options.clock.nowMs());
   }

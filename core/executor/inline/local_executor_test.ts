@@ -17,7 +17,7 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     clock,
     random: new SeededRandom(1),
     events: { event: (name) => events.push(name) },
-    diskOf: () => new SimDisk({ seed: 1 }),
+    disk: new SimDisk({ seed: 1 }),
     segments: () => ({ version: 1, list: [] }),
     endOfTurn: queueMicrotask,
     onResults: () => {},
@@ -27,7 +27,7 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor: enginesOf() })),
   });
   const database = new Database(1, "main", 512, true);
-  executor.addInlineSql([{ groupId: 0, databaseId: 1, sql: QUERY.sql, schemaCookie: 0 }]);
+  executor.addInlineSql([{ databaseId: 1, sql: QUERY.sql, schemaCookie: 0 }]);
   const isOpen = async (): Promise<boolean> => {
     for (let i = 0; i < 100; i++) {
       if (executor.read(database, QUERY, database.published) !== undefined) return true;

@@ -23,9 +23,9 @@ export async function runCopyJob(
     const { pageSize, pageCount } = copy;
     post({ kind: "job_done", jobId, outcome: { ok: true, value: { pageSize, pageCount } } });
   } catch (error) {
-    const { jobId, groupId, databaseId } = message;
+    const { jobId, databaseId } = message;
     if (error instanceof PageCorruptionError) {
-      post({ kind: "page_damaged", groupId, databaseId, corruption: error.corruption });
+      post({ kind: "page_damaged", databaseId, corruption: error.corruption });
     }
     // A failed branch copy is not fatal, because the next attempt writes new files. The copy can also fail
     // simply because the source database was dropped.

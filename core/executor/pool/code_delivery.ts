@@ -1,12 +1,11 @@
 import { NodeError } from "../../base/errors.ts";
-import type { GroupId } from "../../base/ids.ts";
 import type { ExecutorSlots } from "./slots.ts";
 
 /**
- * Looks up compressed module code that is shared by a group's databases. Returns undefined if the cluster
+ * Looks up compressed module code that databases share. Returns undefined if the cluster
  * does not have the code.
  */
-export type FindCode = (groupId: GroupId, hash: string) => Promise<Uint8Array | undefined>;
+export type FindCode = (hash: string) => Promise<Uint8Array | undefined>;
 
 /**
  * Sends module code to executors on demand. An executor that lacks the code fails the call without side
@@ -26,24 +25,24 @@ export class CodeDelivery {
    * @returns whether a retry may succeed
    * @throws NodeError if the code cannot be read
    */
-  async bring(groupId: GroupId, { details }: Pick<NodeError, "details">): Promise<boolean> {
+  async bring({ details }: Pick<NodeError, "details">): Promise<boolean> {
     const hash = details.module_code;
-    const packed = hash === undefined ? undefined : await this.#find(groupId, hash);
+    const packed = hash === undefined ? undefined : await this.#find(hash);
     if (hash === undefined || packed === undefined) return false;
     for (const slot of this.#slots.all) {
       // An executor that starts later requests the code when it needs it.
-      if (slot.isReady) slot.post({ kind: "module_code", groupId, code: { hash, packed } });
+      if (slot.isReady) slot.post({ kind: "module_code", code: { hash, packed } });
     }
     return true;
   }
 
   /** Runs a query, and retries it after delivering any missing code. */
-  async with<T>(groupId: GroupId, run: () => Promise<T>): Promise<T> {
+  async with<T>(run: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
         return await run();
       } catch (error) {
-        if (!(error instanceof NodeError) || !await this.bring(groupId, error)) throw error;
+        if (!(error instanceof NodeError) || !await this.bring(error)) throw error;
       }
     }
   }

@@ -63,7 +63,7 @@ interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller" | "p
 
 type Unsent<M> = Omit<
   M,
-  "jobId" | "groupId" | "databaseId" | "isNew" | "updates" | "segments" | "schemaCookie" | "replay"
+  "jobId" | "databaseId" | "isNew" | "updates" | "segments" | "schemaCookie" | "replay"
 >;
 
 interface OpensSession {

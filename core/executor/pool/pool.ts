@@ -1,6 +1,6 @@
 import type { LtxHeader } from "../../archive/ltx/header.ts";
 import { fromErrorRecord, NodeError } from "../../base/errors.ts";
-import type { GroupId, Milliseconds } from "../../base/ids.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import type { MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { CancelSignal } from "../../base/ports.ts";
 import type { BranchOrder, CheckpointOrder } from "../../pages/checkpoint_plan.ts";
@@ -216,7 +216,7 @@ export class SqlPool {
       };
       const shares = query.onPart === undefined ? this.#shares : this.#spoolShares;
       const inTurn = () => percent === undefined ? run() : shares.run(database, percent, query, run);
-      const fields = await this.code.with(database.groupId, inTurn);
+      const fields = await this.code.with(inTurn);
       if (isOnProbation) quarantine.exonerate(work);
       return fields;
     } finally {
@@ -284,8 +284,8 @@ export class SqlPool {
   }
 
   /** Discards all reader state for a group whose databases were replaced. */
-  forgetDatabases(groupId: GroupId): void {
-    for (const slot of [...this.#executors.all, ...this.otherReaders]) slot.forgetGroup(groupId);
+  forgetDatabases(): void {
+    for (const slot of [...this.#executors.all, ...this.otherReaders]) slot.forgetAll();
   }
 
   /** Copies page versions into a `.db` file. */
@@ -307,9 +307,9 @@ export class SqlPool {
     if (slot?.isBusy === true) this.supervisor.retire(slot);
   }
 
-  checkFile(groupId: GroupId, file: string, runMsMax: number): Promise<CheckedFile> {
+  checkFile(file: string, runMsMax: number): Promise<CheckedFile> {
     if (this.supervisor.isStopping) return Promise.reject(stopping());
-    return this.#files.run({ kind: "check_file", groupId, file, runMsMax, jobId: this.#newJobId() });
+    return this.#files.run({ kind: "check_file", file, runMsMax, jobId: this.#newJobId() });
   }
 
   /**
@@ -317,9 +317,9 @@ export class SqlPool {
    * @throws NodeError `disk_full`, or `archive_failed` if the archive file is corrupt or does not apply to
    * the state in `into`. After an error, `into` is invalid.
    */
-  unpack(groupId: GroupId, { ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
+  unpack({ ltx, into }: Pick<UnpackMessage, "ltx" | "into">): Promise<LtxHeader> {
     if (this.supervisor.isStopping) return Promise.reject(stopping());
-    return this.#files.run({ kind: "unpack", groupId, ltx, into, jobId: this.#newJobId() });
+    return this.#files.run({ kind: "unpack", ltx, into, jobId: this.#newJobId() });
   }
 
   /** Handles executors and waiting queries that exceeded their time limits. It is called on every tick. */

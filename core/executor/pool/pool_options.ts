@@ -1,4 +1,3 @@
-import type { GroupId } from "../../base/ids.ts";
 import type { MemoryShares } from "../../base/resources/memory_budget.ts";
 import type { Clock, EndOfTurn, EventSink } from "../../base/ports.ts";
 import type { Database } from "../../pages/database.ts";
@@ -26,7 +25,7 @@ export interface PoolOptions {
   readonly slow: SlowStatements;
   readonly statistics?: StatementStatistics;
   readonly quarantine: Quarantine;
-  readonly segments: (groupId: GroupId) => Segments;
+  readonly segments: () => Segments;
   /** Whether the node has more than one user database. It is called on every tick. */
   readonly hasSeveralDatabases?: () => boolean;
   /** Returns a database's executor quota, or undefined if it has none. */
@@ -42,7 +41,7 @@ export interface PoolOptions {
   readonly onCorruptPage?: (report: CorruptPageReport) => void;
   readonly onFatal: (message: string) => void;
   /** Enables inline statements on the calling thread. Without it, executors run every statement. */
-  readonly inlineWork?: InlineWorkOptions & Pick<LocalExecutorOptions, "diskOf" | "random">;
+  readonly inlineWork?: InlineWorkOptions & Pick<LocalExecutorOptions, "disk" | "random">;
 }
 
 /** Returns the maximum number of executors that a pool with this `executorCount` can have at one time. */

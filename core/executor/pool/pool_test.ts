@@ -223,7 +223,7 @@ Deno.test("SqlPool runs checkpoints and queries independently", async () => {
 
 Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at its time limit", async () => {
   const bench = new PoolFixture();
-  const check = bench.pool.checkFile(0, "tmp/upload.db", 2 * LIMITS.requestMsMax);
+  const check = bench.pool.checkFile("tmp/upload.db", 2 * LIMITS.requestMsMax);
   const checkpoint = bench.pool.checkpoint(COPY);
   const [checker, copier] = (["check_file", "checkpoint"] as const).map((kind) => bench.executorOf(kind));
   strictEqual(copier!.messages.length, 1, "the checkpoint is queued behind the check");
@@ -244,7 +244,7 @@ Deno.test("SqlPool runs a checkpoint during a file check, and kills the check at
   copier!.finishLongJob();
   await checkpoint;
 
-  const next = bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax);
+  const next = bench.pool.checkFile("tmp/upload.db", LIMITS.requestMsMax);
   const nextChecker = bench.executorOf("check_file");
   nextChecker.finishLongJob();
   deepStrictEqual(await next, { pageSize: 512, pageCount: 1 });
@@ -377,8 +377,8 @@ Deno.test("SqlPool never has more executors than executorCountMax()", () => {
   const bench = new PoolFixture(64);
   const ignore = (): void => {};
   bench.pool.checkpoint(COPY).catch(ignore);
-  bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax).catch(ignore);
-  bench.pool.unpack(0, { ltx: "tmp/1.ltx", into: "tmp/new.db" }).catch(ignore);
+  bench.pool.checkFile("tmp/upload.db", LIMITS.requestMsMax).catch(ignore);
+  bench.pool.unpack({ ltx: "tmp/1.ltx", into: "tmp/new.db" }).catch(ignore);
   for (let id = 1; id <= 100; id++) {
     bench.step(id, { kind: "begin" });
     bench.executors.at(-1)!.answer({ kind: "ready" });
@@ -390,24 +390,24 @@ Deno.test("SqlPool never has more executors than executorCountMax()", () => {
 
 Deno.test("SqlPool.unpack() uses an executor that may write files, and is aborted by stopQueries()", async () => {
   const bench = new PoolFixture();
-  const done = bench.pool.unpack(0, { ltx: "tmp/1.ltx", into: "tmp/new.db" });
+  const done = bench.pool.unpack({ ltx: "tmp/1.ltx", into: "tmp/new.db" });
   const unpacker = bench.executorOf("unpack");
   deepStrictEqual([unpacker.name, unpacker.mayWrite], ["unpacker", true]);
   unpacker.finishLongJob();
   await done;
-  const late = bench.pool.unpack(0, { ltx: "tmp/2.ltx", into: "tmp/new.db" });
+  const late = bench.pool.unpack({ ltx: "tmp/2.ltx", into: "tmp/new.db" });
   bench.pool.stopQueries();
   await rejects(late, { code: "stopping" });
   strictEqual(unpacker.isTerminated, true);
-  await rejects(bench.pool.unpack(0, { ltx: "tmp/2.ltx", into: "tmp/new.db" }), { code: "stopping" });
+  await rejects(bench.pool.unpack({ ltx: "tmp/2.ltx", into: "tmp/new.db" }), { code: "stopping" });
 });
 
 Deno.test("SqlPool.stop() aborts a file check and rejects later jobs", async () => {
   const bench = new PoolFixture();
-  const check = bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax);
+  const check = bench.pool.checkFile("tmp/upload.db", LIMITS.requestMsMax);
   bench.pool.stop();
   await rejects(check, { code: "stopping" });
-  await rejects(bench.pool.checkFile(0, "tmp/upload.db", LIMITS.requestMsMax), { code: "stopping" });
+  await rejects(bench.pool.checkFile("tmp/upload.db", LIMITS.requestMsMax), { code: "stopping" });
   await rejects(bench.read("late"), { code: "stopping" });
 });
 

@@ -1,4 +1,4 @@
-import type { GroupId, Milliseconds } from "../../base/ids.ts";
+import type { Milliseconds } from "../../base/ids.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import type { Statement } from "../../sql/values.ts";
 import type { ReadLane } from "../scheduling/costs.ts";
@@ -16,7 +16,7 @@ export interface WaitingRead {
   /** Identifies the queries of one database that may use the same executors. */
   readonly flow: object;
   readonly job: Statement;
-  readonly view: { readonly database: { readonly groupId: GroupId } };
+  readonly view: { readonly database: object };
 }
 
 /** Selects queries. It is applied only to the oldest query of each flow. */
@@ -75,7 +75,7 @@ export class ReadQueue<T extends WaitingRead> {
   }
 
   /**
-   * Removes the queries for one message, one from each flow in turn. All belong to the same group. The limits on
+   * Removes the queries for one message, one from each flow in turn. The limits on
    * size and time do not apply to the first.
    */
   take(lane: ReadLane, countMax: number, fits: Fits<T>, msOf: (read: T) => Milliseconds): T[] {
@@ -89,7 +89,7 @@ export class ReadQueue<T extends WaitingRead> {
       bytes += statementSize(read.job);
       ms += msOf(read);
       const isFull = taken.length >= countMax || bytes > MESSAGE_BYTES_MAX || ms > MESSAGE_MS_MAX;
-      if (taken.length > 0 && (isFull || groupOf(read) !== groupOf(taken[0]!))) break;
+      if (taken.length > 0 && isFull) break;
       taken.push(reads.shift()!);
       flows.delete(flow);
       if (reads.length > 0) flows.set(flow, reads);
@@ -130,8 +130,4 @@ export class ReadQueue<T extends WaitingRead> {
   #queues(): T[][] {
     return Object.values(this.#flows).flatMap((flows) => [...flows.values()]);
   }
-}
-
-function groupOf({ view }: WaitingRead): GroupId {
-  return view.database.groupId;
 }

@@ -4,7 +4,7 @@ import { ReadQueue, type WaitingRead } from "./read_queue.ts";
 
 type Read = WaitingRead & { readonly name: string };
 
-const DATABASES = { a: { groupId: 0 }, b: { groupId: 0 }, c: { groupId: 0 }, z: { groupId: 1 } };
+const DATABASES = { a: {}, b: {}, c: {} };
 
 /** The name's first letter is the query's database and flow. */
 function read(name: string, lane: ReadLane = "short", sql = ""): Read {
@@ -49,11 +49,10 @@ Deno.test("ReadQueue lists the least recently served lane first", () => {
   deepStrictEqual(queue.lanes, ["long", "unknown", "short"]);
 });
 
-Deno.test("ReadQueue limits a message by size, time and group", () => {
+Deno.test("ReadQueue limits a message by size and time", () => {
   strictEqual(take(queueOf("a1 a2", "short", "x".repeat(2 ** 20))), "a1");
   strictEqual(take(queueOf("a1 a2 a3"), 9, "short", 5), "a1 a2");
   strictEqual(take(queueOf("a1 a2"), 9, "short", Infinity), "a1");
-  strictEqual(take(queueOf("a1 b1 z1")), "a1 b1");
 });
 
 Deno.test("ReadQueue removes single queries, and displaces only a longer backlog", () => {

@@ -491,7 +491,7 @@ export class ReaderPool {
     if (slot.lane === "long" && jobs.some((job) => this.#costs.isSlow(cacheKeyOf(job)))) {
       this.#slots.demote(slot);
     } else slot.isCold = reads.some(isColdRun);
-    slot.post({ kind: "read", groupId: reads[0]!.view.database.groupId, jobs, updates });
+    slot.post({ kind: "read", jobs, updates });
   }
 
   /** Returns the time that a query is assumed to add to its message. */

@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import type { GroupId, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
@@ -8,7 +8,7 @@ import type { Database } from "../../pages/database.ts";
 import { FeedCursor } from "../../pages/feed.ts";
 import type { ReadLane } from "../scheduling/costs.ts";
 import type { Job } from "./job.ts";
-import type { MessageForGroup, MessageFromExecutor, MessageToExecutor } from "../messages.ts";
+import type { MessageFromExecutor, MessageToExecutor, MessageWithSegments } from "../messages.ts";
 import type { Work } from "../scheduling/quarantine.ts";
 import type { ShortSlice } from "../scheduling/short_slice.ts";
 
@@ -85,9 +85,9 @@ export class ExecutorSlot {
   #lastFollowed: { readonly cursor: FeedCursor; bytes: number } | undefined;
   /** The estimated memory of the executor's page indexes for those databases. */
   #indexBytes = 0;
-  readonly #segments: (groupId: GroupId) => Segments;
-  /** The version of each group's segment list that was last sent to the executor. */
-  readonly #segmentsVersions = new Map<GroupId, number>();
+  readonly #segments: () => Segments;
+  /** The version of the segment list that was last sent to the executor. */
+  #segmentsVersion: number | undefined;
   /** When the executor became ready. */
   readyMs: Milliseconds = Infinity;
   isLost = false;
@@ -136,7 +136,7 @@ export class ExecutorSlot {
   #deadlineMs: Milliseconds = Infinity;
   #idleSinceMs: Milliseconds | undefined;
 
-  constructor(name: string, segments: (groupId: GroupId) => Segments, start: () => Executor) {
+  constructor(name: string, segments: () => Segments, start: () => Executor) {
     this.name = name;
     this.#segments = segments;
     this.#start = start;
@@ -147,13 +147,12 @@ export class ExecutorSlot {
     return this.#executor ??= this.#start();
   }
 
-  /** Sends a message, adding the group's log segments if they have changed. */
-  post(message: MessageForGroup): void {
+  /** Sends a message, adding the log's segments if they have changed. */
+  post(message: MessageWithSegments): void {
     assert(!this.isLost, () => `${this.name} is lost`);
-    const { groupId } = message;
-    const { version, list } = this.#segments(groupId);
-    if (this.#segmentsVersions.get(groupId) === version) return this.executor.post(message);
-    this.#segmentsVersions.set(groupId, version);
+    const { version, list } = this.#segments();
+    if (this.#segmentsVersion === version) return this.executor.post(message);
+    this.#segmentsVersion = version;
     this.executor.post({ ...message, segments: list });
   }
 
@@ -164,16 +163,14 @@ export class ExecutorSlot {
     this.executor.post({ kind: "session_limit", bytesMax });
   }
 
-  knowsSegments(groupId: GroupId): boolean {
-    return this.#segmentsVersions.get(groupId) === this.#segments(groupId).version;
+  get knowsSegments(): boolean {
+    return this.#segmentsVersion === this.#segments().version;
   }
 
-  /** Sends an idle executor the current segment lists, so that it closes the files of deleted segments. */
+  /** Sends an idle executor the current segment list, so that it closes the files of deleted segments. */
   updateSegments(): void {
-    if (this.isLost || this.#jobs.size > 0) return;
-    for (const groupId of this.#segmentsVersions.keys()) {
-      if (!this.knowsSegments(groupId)) this.post({ kind: "read", groupId, jobs: [], updates: [] });
-    }
+    if (this.isLost || this.#jobs.size > 0 || this.#segmentsVersion === undefined) return;
+    if (!this.knowsSegments) this.post({ kind: "read", jobs: [], updates: [] });
   }
 
   /**
@@ -204,16 +201,15 @@ export class ExecutorSlot {
 
   /** Closes the executor's reader session for a database. */
   forget(database: Database): void {
-    const { groupId, id: databaseId } = database;
     this.#indexBytes -= this.#cursors.get(database)?.bytes ?? 0;
     this.copies.delete(database);
     this.#lastFollowed = undefined;
     if (!this.#cursors.delete(database)) return;
-    this.post({ kind: "close", groupId, databaseId, session: "reader" });
+    this.post({ kind: "close", databaseId: database.id, session: "reader" });
   }
 
-  forgetGroup(groupId: GroupId): void {
-    for (const database of this.#cursors.keys()) if (database.groupId === groupId) this.forget(database);
+  forgetAll(): void {
+    for (const database of this.#cursors.keys()) this.forget(database);
   }
 
   terminate(isHung = false): void {
@@ -468,7 +464,7 @@ export class ExecutorSlots {
   readonly #slice: ShortSlice | undefined;
   #lastNumber = 0;
   /** The first user database that an executor ran SQL for, until there is a second one. */
-  #user: Pick<Database, "groupId" | "id"> | "none" | "several" = "none";
+  #user: DatabaseId | "none" | "several" = "none";
   /**
    * Set if an executor failed to start and the next attempt is not due yet. Meanwhile, work waits for the
    * executors that are already running.
@@ -606,10 +602,10 @@ export class ExecutorSlots {
   }
 
   /** Call before `keepSpares` for each database that an executor is about to run SQL for. */
-  noteUse({ groupId, id, name }: Database): void {
+  noteUse({ id, name }: Database): void {
     if (this.#user === "several" || name === SETTINGS_DATABASE) return;
-    if (this.#user === "none") this.#user = { groupId, id };
-    else if (this.#user.id !== id || this.#user.groupId !== groupId) this.#user = "several";
+    if (this.#user === "none") this.#user = id;
+    else if (this.#user !== id) this.#user = "several";
   }
 
   /**

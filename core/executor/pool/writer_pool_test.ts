@@ -494,7 +494,7 @@ Deno.test("SqlPool reopens an evicted writer without a round trip, unless it has
   bench.write(11);
   executor.finishWrite();
   bench.write(12);
-  executor.answer({ kind: "cpu_used", cpuMs: 0, evicted: [bench.database(11), bench.database(12)] });
+  executor.answer({ kind: "cpu_used", cpuMs: 0, evicted: [11, 12] });
   for (const id of [12, 11]) {
     executor.finishWrite();
     bench.write(id);

@@ -239,7 +239,7 @@ function slowExecutor(stepMs = 10) {
   const clock = new ManualClock();
   const core = new ExecutorCore({
     engineFor: enginesOf(),
-    diskOf: () => new SimDisk({ seed: 1 }),
+    disk: new SimDisk({ seed: 1 }),
     clock: {
       nowMs: () => {
         clock.advance(stepMs);
@@ -272,7 +272,7 @@ const job = (jobId: number, runMsMax: number) => ({
 Deno.test("results are not held during a query with a shorter time limit (promise 7)", async () => {
   const { responses, core, updates } = slowExecutor(0);
   const jobs = [job(1, 30_000), job(2, 29_990), job(3, 300), job(4, 30_000)];
-  await core.handle({ kind: "read", groupId: 0, jobs, updates });
+  await core.handle({ kind: "read", jobs, updates });
   deepStrictEqual(responses.flatMap((each) => each.kind === "read_results" ? [each.jobIds] : []), [
     [1, 2],
     [3, 4],
@@ -283,7 +283,6 @@ Deno.test("a query that times out while waiting behind others is rejected withou
   const { responses, core, updates } = slowExecutor();
   await core.handle({
     kind: "read",
-    groupId: 0,
     jobs: [job(1, 1_000), job(2, 9.5), job(3, 1_000)],
     updates,
   });
@@ -305,28 +304,8 @@ Deno.test("batch results include the elapsed time", async () => {
   } as const;
   const before = clock.nowMs();
   const batch = { databaseId: 1, batchNumber: 1, isNew: true, updates };
-  await core.handle({ kind: "write", groupId: 0, jobId: 1, requests: [request], ...batch });
+  await core.handle({ kind: "write", jobId: 1, requests: [request], ...batch });
   const [results] = responses;
   ok(results?.kind === "write_results" && results.bodies.length === 1, JSON.stringify(results));
   strictEqual(results.runMs, clock.nowMs() - before - 10, "the time spans the first and last clock reads");
-});
-
-Deno.test("databases in different groups may have the same id", async () => {
-  const { responses, core, updates } = slowExecutor();
-  let batchNumber = 0;
-  const write = async (groupId: number, sql: string): Promise<boolean> => {
-    const request = { kind: "execute", statements: [{ sql, parameters: [] }], runMsMax: 1_000_000 } as const;
-    const isNew = sql.startsWith("CREATE");
-    await core.handle({
-      ...{ kind: "write", jobId: 1, groupId, databaseId: 1, batchNumber: ++batchNumber, isNew },
-      requests: [{ ...request, format: "json", rowShape: "arrays" }],
-      updates: isNew ? updates : [],
-    });
-    const results = responses.pop();
-    return results?.kind === "write_results" && unpackResponses(results.responses)[0]!.ok;
-  };
-  strictEqual(await write(0, "CREATE TABLE a (id)"), true);
-  strictEqual(await write(1, "CREATE TABLE b (id)"), true);
-  strictEqual(await write(0, "INSERT INTO a VALUES (1)"), true);
-  strictEqual(await write(0, "INSERT INTO b VALUES (1)"), false);
 });

@@ -1,6 +1,6 @@
 import type { ResultFormats } from "../../sql/results/result_formats.ts";
 import { assertDefined } from "../../base/assert.ts";
-import type { DatabaseId, GroupId, LogIndex } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex } from "../../base/ids.ts";
 import type { Disk, Random } from "../../base/ports.ts";
 import type { SegmentReader } from "../../log/segment_reader.ts";
 import type { FeedUpdate } from "../../pages/feed.ts";
@@ -21,8 +21,7 @@ import type { CancelFlag } from "../../sql/sql_session.ts";
 import type { SpillOptions } from "../../sql/spill_space.ts";
 import type { VectorCopies } from "../../sql/vectors/copy/vector_copies.ts";
 
-interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
-  readonly groupId: GroupId;
+export interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
   readonly engineFor: EngineFor;
   readonly disk: Disk;
   readonly random: Random;
@@ -126,10 +125,10 @@ export class OpenReaders {
     const reader = this.#readers.get(databaseId);
     if (reader === undefined) throw new Error(`Database ${databaseId} is not followed by this thread`);
     const { source } = reader;
-    const { sessions, groupId } = this.#options;
+    const { sessions } = this.#options;
     // A crashed session is still counted.
     sessions.remove(reader);
-    const admission = sessions.admit(`reader ${groupId} ${databaseId}`);
+    const admission = sessions.admit(`reader ${databaseId}`);
     source.at = Infinity;
     const isProvisional = source.pageCount() <= 1 && lacksSchema(source);
     const module = await this.#options.engineFor(storesUtf16(source));

@@ -62,12 +62,12 @@ export class CopyHolders {
   }
 
   /** Sends the page versions that a checkpoint will remove from the feed. A copy that misses any is discarded. */
-  beforeCheckpoint({ groupId, databaseId }: CheckpointOrder): void {
+  beforeCheckpoint({ databaseId }: CheckpointOrder): void {
     for (const slot of this.#slots.all) {
-      const database = slot.copies.keys().find((each) => each.groupId === groupId && each.id === databaseId);
+      const database = slot.copies.keys().find((each) => each.id === databaseId);
       if (database === undefined) continue;
       const updates = slot.follow(database, this.#sessionBytesMax).readAll();
-      slot.post({ kind: "read", groupId, jobs: [], updates });
+      slot.post({ kind: "read", jobs: [], updates });
     }
   }
 

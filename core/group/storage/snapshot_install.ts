@@ -230,7 +230,7 @@ export class SnapshotInstall {
     this.#isChangingOver = true;
     await writeManifest(disk, manifest);
     store.expireViews();
-    pool.forgetDatabases(store.groupId);
+    pool.forgetDatabases();
     const checkpoints = await placeSnapshot(disk, hardState, manifest);
     log.restart(metadata);
     await log.sync();

@@ -7,7 +7,6 @@ import { presentAsWal, settlePageCount } from "../../pages/database_header.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
 import type { Commit, FinalCall } from "../final_call.ts";
 import type { LeaderCalls } from "../group_calls.ts";
-import type { PageStore } from "../../pages/page_store.ts";
 import type { Quotas } from "../quotas/quotas.ts";
 import type { Replacing, RestoredFile } from "../../service/databases.ts";
 
@@ -17,7 +16,6 @@ interface UploadsDeps {
   readonly events: EventSink;
   readonly pool: SqlPool;
   readonly calls: LeaderCalls;
-  readonly store: Pick<PageStore, "groupId">;
   readonly quotas: Pick<Quotas, "requireWithinQuota" | "of">;
 }
 
@@ -81,7 +79,7 @@ export class Uploads {
     replacing: Replacing | undefined,
     storing: Storing<Result>,
   ): Promise<Result> {
-    const { disk, pool, quotas, store } = this.#deps;
+    const { disk, pool, quotas } = this.#deps;
     if (this.#uploading.has(name) && quotas.of(name).sizeBytes !== undefined) throw oneAtATime(name);
     const path = this.newPath();
     this.#uploading.add(name);
@@ -89,7 +87,6 @@ export class Uploads {
       await make(path);
       return await storing(async (commit) => {
         const { pageSize, pageCount, keyPages, warnings, hasWork } = await pool.checkFile(
-          store.groupId,
           path,
           this.#checkMsMax(path),
         );

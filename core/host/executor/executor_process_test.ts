@@ -67,7 +67,7 @@ class Reader {
     const responses = jobs.map(({ jobId }) =>
       new Promise<string>((resolve) => this.#responses.set(jobId, resolve))
     );
-    this.process.post({ kind: "read", groupId: 0, jobs, updates, segments: [] });
+    this.process.post({ kind: "read", jobs, updates, segments: [] });
     return responses;
   }
 

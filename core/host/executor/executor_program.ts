@@ -62,7 +62,7 @@ export async function runExecutor(
   const checkHeap = IS_COMPILED ? heapCheckFor(given) : undefined;
   const core = new ExecutorCore({
     engineFor,
-    diskOf: () => disk,
+    disk,
     temporaryDisk: spills,
     clock,
     random: new SystemRandom(),

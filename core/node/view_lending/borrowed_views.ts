@@ -23,7 +23,7 @@ import { collect, type Tally } from "../../sql/statistics/tally.ts";
 interface BorrowedViewsOptions extends
   Pick<
     ExecutorCoreOptions,
-    "engineFor" | "diskOf" | "random" | "sessionBytesMax" | "formats" | "functions"
+    "engineFor" | "disk" | "random" | "sessionBytesMax" | "formats" | "functions"
   > {
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
@@ -50,7 +50,7 @@ export class BorrowedViews {
   readonly #runner: InlineRunner;
   readonly #turn: TurnBudget;
   /** The database that each name had when one of its queries was last approved. */
-  readonly #databases = new RecentMap<string, Pick<LentView, "groupId" | "id">>(NAMES_MAX);
+  readonly #databases = new RecentMap<string, DatabaseId>(NAMES_MAX);
   readonly #views = new Map<DatabaseId, LentView>();
   /** Linearizable reads ask separately, so that a lost quorum does not delay other reads. */
   readonly #requests: Readonly<Record<"confirmed" | "published", SharedRequests>>;
@@ -110,20 +110,20 @@ export class BorrowedViews {
 
   /** Allows a query to run here from now on. */
   approve(name: string, inline: InlineSql): void {
-    this.#databases.set(name, { groupId: inline.groupId, id: inline.databaseId });
+    this.#databases.set(name, inline.databaseId);
     this.#runner.statements.add(inline);
   }
 
   /** Returns the result, or undefined if the node must run the query instead. The node also reports all errors. */
   query(request: QueryRequest): QueryResponse | undefined | Promise<QueryResponse | undefined> {
     const { database: name, level, timeoutMs } = request;
-    const database = this.#databases.get(name);
-    if (level === "as_of" || database === undefined || this.#isBroken) return undefined;
+    const id = this.#databases.get(name);
+    if (level === "as_of" || id === undefined || this.#isBroken) return undefined;
     if (request.isDescribed || request.signal?.aborted) return undefined;
-    if (this.#runner.statements.schemaCookie(database, request) === undefined) return undefined;
+    if (this.#runner.statements.schemaCookie(id, request) === undefined) return undefined;
     const startMs = this.#options.clock.nowMs();
     const isFresh = !this.#isOutdated && startMs - (this.#update?.askedMs ?? -Infinity) < FRESH_MS_MAX;
-    const run = (isEarlier: boolean) => this.#run(request, database.id, startMs, isEarlier);
+    const run = (isEarlier: boolean) => this.#run(request, id, startMs, isEarlier);
     const response = level !== "linearizable" && isFresh ? run(true) : undefined;
     if (response !== undefined) return response;
     return this.#requests[level === "linearizable" ? "confirmed" : "published"].join(
@@ -180,13 +180,13 @@ export class BorrowedViews {
   }
 
   #read(view: LentView, request: QueryRequest): EncodedFields | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(view, request);
+    const schemaCookie = this.#runner.statements.schemaCookie(view.id, request);
     if (schemaCookie === undefined) return undefined;
-    const session = this.#core.reader(view);
+    const session = this.#core.reader(view.id);
     if (session === undefined) return void this.#open(view);
-    const fields = this.#runner.query(session, view, request, view.viewIndex, schemaCookie);
+    const fields = this.#runner.query(session, view.id, request, view.viewIndex, schemaCookie);
     // Measure the session again, because the query may have enlarged it.
-    this.#core.reader(view);
+    this.#core.reader(view.id);
     return fields;
   }
 
@@ -196,7 +196,7 @@ export class BorrowedViews {
     this.#nextOpenMs = nowMs + DISPLACE_EVERY_MS;
     this.#opening.add(view.id);
     // If the session cannot be opened, the node keeps running the database's queries.
-    await this.#core.openReader(view).catch(() => {});
+    await this.#core.openReader(view.id).catch(() => {});
     this.#opening.delete(view.id);
   }
 }

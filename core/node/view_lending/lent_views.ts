@@ -86,16 +86,15 @@ export class LentViews {
     for (const name of databases) {
       const database = reads.findInline(name);
       if (database === undefined) continue;
-      const { groupId, id } = database;
       const cursor = this.#slot.follow(database, this.#borrower.sessionBytesMax);
       // The first chunk does not count toward the limit, so that one large feed does not delay the other databases.
       for (let count = 0; !cursor.isCurrent && (count === 0 || chunksLeft-- > 0); count++) {
-        this.#slot.post({ kind: "read", groupId, jobs: [], updates: [cursor.read()] });
+        this.#slot.post({ kind: "read", jobs: [], updates: [cursor.read()] });
       }
       if (!cursor.isCurrent) continue;
       const view = this.#views.get(name) ?? this.#watch(database.openView());
       this.#views.set(name, view);
-      views.push({ name, groupId, id, viewIndex: view.index });
+      views.push({ name, id: database.id, viewIndex: view.index });
     }
     this.#watched.add("changes").add("expirations");
     // A later database may have displaced an earlier one from the borrower's memory.
@@ -171,8 +170,8 @@ export class LentViews {
   }
 
   #send(views: readonly LentView[], keepsViews: boolean, askedMs: Milliseconds): void {
-    const { reads, options: { store: { groupId, publishedIndex: index } } } = this.#node.member.group;
-    if (!this.#slot.knowsSegments(groupId)) this.#slot.post({ kind: "read", groupId, jobs: [], updates: [] });
+    const { reads, options: { store: { publishedIndex: index } } } = this.#node.member.group;
+    if (!this.#slot.knowsSegments) this.#slot.post({ kind: "read", jobs: [], updates: [] });
     const [messages, number, notice] = [this.#messages, ++this.#number, this.#notice];
     this.#messages = [];
     this.#borrower.send({ number, notice, keepsViews, views, messages, index, askedMs, ageMs: reads.age.ms });

@@ -1,5 +1,5 @@
 /** What `LentViews`, in the main process, and `BorrowedViews`, in a serving process, tell each other. */
-import type { DatabaseId, GroupId, LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import type { MessageToExecutor } from "../../executor/messages.ts";
 import type { Tally } from "../../sql/statistics/tally.ts";
 
@@ -16,7 +16,6 @@ export interface ViewRequest {
 
 export interface LentView {
   readonly name: string;
-  readonly groupId: GroupId;
   readonly id: DatabaseId;
   readonly viewIndex: LogIndex;
 }

@@ -1,7 +1,7 @@
 /** A minimal client for dqlite's protocol, for benchmarks. */
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import { type Request, Role } from "../../net/common/dqlite/request.ts";
-import type { Response } from "../../net/common/dqlite/response.ts";
+import { tupleOf } from "../../tests/dqlite/client_codec.ts";
+import { type Request, Role } from "../../net/protocols/dqlite/codec/request.ts";
+import type { Response } from "../../net/protocols/dqlite/codec/response.ts";
 import { WireClient } from "../../tests/dqlite/wire_client.ts";
 
 export interface DqliteStatement {

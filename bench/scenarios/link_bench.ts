@@ -6,7 +6,7 @@
  */
 import { parseArgs } from "node:util";
 import { type LoadResult, runLoad } from "../../net/cli/bench/http_load.ts";
-import { prepareRequest } from "../../net/cli/bench/request_template.ts";
+import { prepareRequest } from "../support/prepared_request.ts";
 import { webRuntime } from "../../net/client/calls/runtime.ts";
 import { connect } from "../../net/client/mod.ts";
 import { type NodeProcess, type ProcessCluster, STABLE_LEADER } from "../../tests/cluster/process_cluster.ts";

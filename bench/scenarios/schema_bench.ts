@@ -8,7 +8,7 @@
  */
 import { parseArgs } from "node:util";
 import { runLoad } from "../../net/cli/bench/http_load.ts";
-import { prepareRequest } from "../../net/cli/bench/request_template.ts";
+import { prepareRequest } from "../support/prepared_request.ts";
 import { connect } from "../../net/client/mod.ts";
 import type { NodeProcess, ProcessCluster } from "../../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";

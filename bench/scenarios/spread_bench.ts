@@ -10,7 +10,7 @@ import { bundleModule } from "../../net/cli/procedures/bundle_module.ts";
 import type { NodeProcess } from "../../tests/cluster/process_cluster.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
-import { prepareRequest } from "../../net/cli/bench/request_template.ts";
+import { prepareRequest } from "../support/prepared_request.ts";
 import { runLoad } from "../../net/cli/bench/http_load.ts";
 import { processSeconds } from "../support/process_memory.ts";
 import { printScenario, relativeCpuRow, type ScenarioOptions, type ScenarioRow } from "./scenario.ts";

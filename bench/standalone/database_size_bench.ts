@@ -7,7 +7,7 @@
 import { parseArgs } from "node:util";
 import type { NodeProcess, ProcessCluster } from "../../tests/cluster/process_cluster.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
-import { prepareRequest } from "../../net/cli/bench/request_template.ts";
+import { prepareRequest } from "../support/prepared_request.ts";
 import { runLoad } from "../../net/cli/bench/http_load.ts";
 import { processMemory } from "../support/process_memory.ts";
 

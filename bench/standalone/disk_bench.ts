@@ -10,7 +10,7 @@ import { execFileSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
 import { runLoad } from "../../net/cli/bench/http_load.ts";
-import { prepareRequest } from "../../net/cli/bench/request_template.ts";
+import { prepareRequest } from "../support/prepared_request.ts";
 import { webRuntime } from "../../net/client/calls/runtime.ts";
 import { connect } from "../../net/client/mod.ts";
 import { IndexedTable } from "../scenarios/indexed_table.ts";

@@ -7,7 +7,7 @@
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { PacketClient } from "../../tests/mysql/packet_client.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
-import { prepareRequest } from "../../net/cli/bench/request_template.ts";
+import { prepareRequest } from "../support/prepared_request.ts";
 import { runLoad } from "../../net/cli/bench/http_load.ts";
 import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
 

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { match, ok } from "node:assert/strict";
 import { LIMITS } from "../../core/base/limits.ts";
 import { PERMISSIONS } from "../../net/cli/self_command.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import { tupleOf } from "../dqlite/client_codec.ts";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { WireClient } from "../dqlite/wire_client.ts";
 import { GrpcClient } from "../grpsqlite/grpc_client.ts";

@@ -1,5 +1,5 @@
 /** Generates the requests that `differential_test.ts` sends to both servers. To cover more SQL, add templates. */
-import type { Parameter } from "../../net/common/dqlite/parameters.ts";
+import type { Parameter } from "../../net/protocols/dqlite/codec/parameters.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 
 export interface Step {

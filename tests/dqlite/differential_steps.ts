@@ -1,6 +1,6 @@
 /** Builds the requests of one seed, and sends them to a dqlite port. */
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import type { Response } from "../../net/common/dqlite/response.ts";
+import { tupleOf } from "./client_codec.ts";
+import type { Response } from "../../net/protocols/dqlite/codec/response.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { CONTENTS, nextStep, SCHEMA, type Step, textStep } from "./differential_requests.ts";
 import type { WireClient } from "./wire_client.ts";

@@ -1,11 +1,9 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { LIMITS } from "../../core/base/limits.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import { type Request, RequestType } from "../../net/common/dqlite/request.ts";
-import { ResponseType } from "../../net/common/dqlite/response.ts";
-import { decodeResponse } from "../../net/common/dqlite/response_codec.ts";
-import { writeRequest } from "../../net/common/dqlite/request_codec.ts";
-import { TupleWriter } from "../../net/common/dqlite/tuple/tuple_writer.ts";
+import { decodeResponse, tupleOf, writeRequest } from "./client_codec.ts";
+import { type Request, RequestType } from "../../net/protocols/dqlite/codec/request.ts";
+import { ResponseType } from "../../net/protocols/dqlite/codec/response.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { WireClient } from "./wire_client.ts";

@@ -1,9 +1,8 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { ValueType } from "../../net/common/dqlite/tuple/tuple.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import type { Request } from "../../net/common/dqlite/request.ts";
-import { writeRequest } from "../../net/common/dqlite/request_codec.ts";
-import { TupleWriter } from "../../net/common/dqlite/tuple/tuple_writer.ts";
+import { ValueType } from "../../net/protocols/dqlite/tuple/tuple.ts";
+import { tupleOf, writeRequest } from "./client_codec.ts";
+import type { Request } from "../../net/protocols/dqlite/codec/request.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { WireClient } from "./wire_client.ts";
 import { deployment } from "../support/module_text.ts";
 import { WireNode } from "./wire_node.ts";

@@ -4,7 +4,7 @@ import { AS_ROWS, toRows } from "../../core/base/settings.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
 import type { Sql } from "../../core/service/sql.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import { tupleOf } from "./client_codec.ts";
 import type { Principal } from "../../net/common/principal.ts";
 import { openAccess } from "../support/open_access.ts";
 import type { WireClient } from "./wire_client.ts";

@@ -2,9 +2,9 @@
 import { deepStrictEqual, fail, ok, strictEqual } from "node:assert/strict";
 import { metric } from "../support/node_cluster.ts";
 import { ENGINE_NAMES } from "../../core/sql/engine.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import type { Request } from "../../net/common/dqlite/request.ts";
-import { ResponseType } from "../../net/common/dqlite/response.ts";
+import { tupleOf } from "./client_codec.ts";
+import type { Request } from "../../net/protocols/dqlite/codec/request.ts";
+import { ResponseType } from "../../net/protocols/dqlite/codec/response.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";
 

@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import { tupleOf } from "./client_codec.ts";
 import { within } from "../support/waits.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";

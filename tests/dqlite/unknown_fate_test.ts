@@ -3,7 +3,7 @@ import { type ErrorCode, NodeError } from "../../core/base/errors.ts";
 import { SystemClock } from "../../core/host/system_clock.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import type { WriteRequest } from "../../core/service/sql.ts";
-import { isRetriedByClients } from "../../net/common/dqlite/failure_codes.ts";
+import { isRetriedByClients } from "../../net/protocols/dqlite/codec/failure_codes.ts";
 import { openAccess } from "../support/open_access.ts";
 import type { WireClient } from "./wire_client.ts";
 import { WireNode } from "./wire_node.ts";

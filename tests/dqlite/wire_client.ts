@@ -1,15 +1,14 @@
 /** A raw dqlite client that sends exactly the messages that a test specifies. */
 import { fail } from "node:assert/strict";
-import { FrameReader } from "../../net/common/dqlite/frame_reader.ts";
-import type { Frame } from "../../net/common/dqlite/frame.ts";
-import { encodeHandshake, type ProtocolVersion } from "../../net/common/dqlite/handshake.ts";
-import { type Parameter, tupleOf } from "../../net/common/dqlite/parameters.ts";
-import type { Request } from "../../net/common/dqlite/request.ts";
-import { writeRequest } from "../../net/common/dqlite/request_codec.ts";
-import type { Response, ResponseKind } from "../../net/common/dqlite/response.ts";
-import { decodeResponse } from "../../net/common/dqlite/response_codec.ts";
-import type { Tuple } from "../../net/common/dqlite/tuple/tuple.ts";
-import { TupleWriter } from "../../net/common/dqlite/tuple/tuple_writer.ts";
+import { FrameReader } from "../../net/protocols/dqlite/codec/frame_reader.ts";
+import type { Frame } from "../../net/protocols/dqlite/codec/frame.ts";
+import type { ProtocolVersion } from "../../net/protocols/dqlite/codec/handshake.ts";
+import { decodeResponse, encodeHandshake, tupleOf, writeRequest } from "./client_codec.ts";
+import type { Parameter } from "../../net/protocols/dqlite/codec/parameters.ts";
+import type { Request } from "../../net/protocols/dqlite/codec/request.ts";
+import type { Response, ResponseKind } from "../../net/protocols/dqlite/codec/response.ts";
+import type { Tuple } from "../../net/protocols/dqlite/tuple/tuple.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 
 type ResponseOf<K extends ResponseKind> = Extract<Response, { kind: K }>;
 

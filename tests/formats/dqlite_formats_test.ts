@@ -7,13 +7,13 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { assertDefined } from "../../core/base/assert.ts";
 import { encodeFilesHeads } from "../../net/protocols/dqlite/files_head.ts";
-import type { Frame } from "../../net/common/dqlite/frame.ts";
-import { FrameReader } from "../../net/common/dqlite/frame_reader.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
-import { type Request, RequestType } from "../../net/common/dqlite/request.ts";
-import { decodeRequest, writeRequest } from "../../net/common/dqlite/request_codec.ts";
-import { type Response, ResponseType } from "../../net/common/dqlite/response.ts";
-import { decodeResponse, writeResponse } from "../../net/common/dqlite/response_codec.ts";
+import type { Frame } from "../../net/protocols/dqlite/codec/frame.ts";
+import { FrameReader } from "../../net/protocols/dqlite/codec/frame_reader.ts";
+import { decodeResponse, tupleOf, writeRequest } from "../dqlite/client_codec.ts";
+import { type Request, RequestType } from "../../net/protocols/dqlite/codec/request.ts";
+import { decodeRequest } from "../../net/protocols/dqlite/codec/request_codec.ts";
+import { type Response, ResponseType } from "../../net/protocols/dqlite/codec/response.ts";
+import { writeResponse } from "../../net/protocols/dqlite/codec/response_codec.ts";
 import {
   readParameters,
   readRow,
@@ -21,14 +21,14 @@ import {
   ValueType,
   writeParameters,
   writeRow,
-} from "../../net/common/dqlite/tuple/tuple.ts";
+} from "../../net/protocols/dqlite/tuple/tuple.ts";
 import {
   declaredTypeOf,
   StorageClass,
   wireTypeOf,
-} from "../../net/common/dqlite/tuple/tuple_declared_type.ts";
-import { TupleReader } from "../../net/common/dqlite/tuple/tuple_reader.ts";
-import { TupleWriter } from "../../net/common/dqlite/tuple/tuple_writer.ts";
+} from "../../net/protocols/dqlite/tuple/tuple_declared_type.ts";
+import { TupleReader } from "../../net/protocols/dqlite/tuple/tuple_reader.ts";
+import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { encodeRows } from "../support/encode_rows.ts";
 
 type Messages = Readonly<Record<string, Request | Response>>;

@@ -40,7 +40,7 @@ export interface Option {
 export async function readSurface(root: string, commit: string): Promise<Surface> {
   const project = JSON.parse(await Deno.readTextFile(`${root}deno.json`));
   const { COMMANDS } = await import(`${root}net/cli/commands.ts`);
-  const { RequestType } = await import(`${root}net/common/dqlite/request.ts`);
+  const { RequestType } = await import(`${root}net/protocols/dqlite/codec/request.ts`);
   return {
     commit,
     version: project.version,

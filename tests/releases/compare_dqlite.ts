@@ -1,6 +1,6 @@
 /** Sends the dqlite tester's generated requests to a release and to the present code. */
 import { isDeepStrictEqual } from "node:util";
-import type { Response } from "../../net/common/dqlite/response.ts";
+import type { Response } from "../../net/protocols/dqlite/codec/response.ts";
 import { send, stepsOf } from "../dqlite/differential_steps.ts";
 import { Corrections } from "./announced.ts";
 import type { Versions } from "./release_node.ts";

@@ -3,7 +3,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { Command } from "../../net/protocols/mysql/packets/protocol.ts";
 import { WireNode } from "../dqlite/wire_node.ts";
-import { tupleOf } from "../../net/common/dqlite/parameters.ts";
+import { tupleOf } from "../dqlite/client_codec.ts";
 import { packet, PacketClient } from "../mysql/packet_client.ts";
 import { ScriptNode } from "./script_node.ts";
 

@@ -1,7 +1,7 @@
 import type { ResultColumn, ValueSink } from "../../core/sql/results/result_writer.ts";
 import { DqliteResultWriter } from "../../net/protocols/dqlite/result_writer.ts";
-import { frameBytes } from "../../net/common/dqlite/frame.ts";
-import { type Tuple, ValueType } from "../../net/common/dqlite/tuple/tuple.ts";
+import { frameBytes } from "../../net/protocols/dqlite/codec/frame.ts";
+import { type Tuple, ValueType } from "../../net/protocols/dqlite/tuple/tuple.ts";
 
 const UTF8 = new TextEncoder();
 

@@ -81,7 +81,6 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/client/scripts/": "scripts/",
   "net/client/undo/": "net/cli/backup/undo clients/console",
   "net/common/": "net/server/ contracts/ formats/",
-  "net/common/dqlite/": "dqlite/",
   "net/common/object_stores/": "archive/",
   "net/common/tcp/": "net/peer/ cluster/arrival cluster/member_tls cluster/tls clients/tls",
   "net/console/": "clients/console cluster/browser_calls",
@@ -102,6 +101,7 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
     clients/values cluster/mysql_upgrade`,
   "net/server/": "cluster/limits cluster/released_client",
   "net/server/access/": "clients/teams cluster/access cluster/rotation cluster/tenants",
+  "net/server/copies/": "mysql/ cluster/mysql_upgrade",
   "net/server/http/":
     "net/client/ build/call_socket cluster/arrival cluster/client_ cluster/monitoring cluster/write_read",
   "net/server/processes/": "cluster/serving_",

@@ -2,12 +2,13 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { answer, failure, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { runLoad } from "./http_load.ts";
 import { LatencyHistogram } from "./latency_histogram.ts";
-import { prepareRequest } from "./request_template.ts";
+import { RequestTemplate } from "./request_template.ts";
 import { ResponseReader } from "./response_reader.ts";
 
 const ONE_CONNECTION = {
   connections: 1,
-  request: (_: number, sequence: number) => prepareRequest("/", { sequence }),
+  request: (_: number, sequence: number) =>
+    new RequestTemplate({ path: "/", body: [JSON.stringify({ sequence })] }).next(),
 };
 
 Deno.test("LatencyHistogram: quantiles are accurate to 5% and never exceed the maximum", () => {

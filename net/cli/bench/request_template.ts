@@ -20,15 +20,6 @@ export interface RequestParts {
   readonly body: readonly Chunk[];
 }
 
-/** Encodes a request that has no slots, for a node on this machine. */
-export function prepareRequest(
-  path: string,
-  body: unknown,
-  headers: RequestParts["headers"] = {},
-): Uint8Array {
-  return encode({ path, headers, body: [JSON.stringify(body)] }).bytes;
-}
-
 interface PlacedSlot {
   readonly offset: number;
   readonly slot: Slot;

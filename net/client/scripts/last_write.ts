@@ -100,13 +100,7 @@ export class LastWrite {
   }
 }
 
-/** Adds `offset` to each call of `total_changes()`. `unshiftedName` restores the names of the result columns. */
-export function shiftTotalChanges(sql: string, offset: number): string {
-  if (!callsTotal(sql)) return sql;
-  return replaceCalls(sql, (name, call) => name === "total_changes" ? shiftedTotal(call, offset) : call);
-}
-
-export function unshiftedName(column: string): string {
+function unshiftedName(column: string): string {
   return column.replace(INSTEAD_OF_TOTAL, "$1");
 }
 

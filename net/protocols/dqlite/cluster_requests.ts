@@ -3,10 +3,10 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import type { Cluster, ClusterStatus, MemberStatus, WantedRole } from "../../../core/service/cluster.ts";
 import type { Databases } from "../../../core/service/databases.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
-import { FailureError } from "../../common/dqlite/failure.ts";
-import { FailureCode } from "../../common/dqlite/failure_codes.ts";
+import { FailureError } from "./codec/failure.ts";
+import { FailureCode } from "./codec/failure_codes.ts";
 import { encodeFilesHeads } from "./files_head.ts";
-import type { ProtocolVersion } from "../../common/dqlite/handshake.ts";
+import type { ProtocolVersion } from "./codec/handshake.ts";
 import {
   type AddRequest,
   type AssignRequest,
@@ -17,7 +17,7 @@ import {
   type TransferRequest,
   type Unsigned,
   type WeightRequest,
-} from "../../common/dqlite/request.ts";
+} from "./codec/request.ts";
 
 /**
  * The key under which nodes advertise their dqlite address. Do not rename it, because walraft 0.1 uses this

@@ -3,10 +3,10 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { Result } from "./result.ts";
 import { ClusterRequests } from "./cluster_requests.ts";
-import { FailureError } from "../../common/dqlite/failure.ts";
-import { failureOf } from "../../common/dqlite/failure_codes.ts";
-import { Role } from "../../common/dqlite/request.ts";
-import type { Response } from "../../common/dqlite/response.ts";
+import { FailureError } from "./codec/failure.ts";
+import { failureOf } from "./codec/failure_codes.ts";
+import { Role } from "./codec/request.ts";
+import type { Response } from "./codec/response.ts";
 
 class Wire {
   readonly cluster = new NodeCluster(1);

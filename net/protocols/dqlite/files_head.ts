@@ -1,7 +1,7 @@
 import { assert } from "../../../core/base/assert.ts";
-import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
-import { FRAME_HEAD_BYTES, writeHead } from "../../common/dqlite/frame.ts";
-import { ResponseType } from "../../common/dqlite/response.ts";
+import { TupleWriter } from "./tuple/tuple_writer.ts";
+import { FRAME_HEAD_BYTES, writeHead } from "./codec/frame.ts";
+import { ResponseType } from "./codec/response.ts";
 
 interface FileSize {
   readonly name: string;

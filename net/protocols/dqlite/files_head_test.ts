@@ -1,7 +1,7 @@
 import { deepEqual, throws } from "node:assert/strict";
-import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
+import { TupleWriter } from "./tuple/tuple_writer.ts";
 import { encodeFilesHeads } from "./files_head.ts";
-import { writeResponse } from "../../common/dqlite/response_codec.ts";
+import { writeResponse } from "./codec/response_codec.ts";
 
 Deno.test("encodeFilesHeads() interleaved with the contents matches a buffered response", () => {
   const files = [

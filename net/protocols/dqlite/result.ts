@@ -1,4 +1,4 @@
-import type { Response } from "../../common/dqlite/response.ts";
+import type { Response } from "./codec/response.ts";
 
 /** The result of handling a request, which the connection then sends. */
 export type Result =

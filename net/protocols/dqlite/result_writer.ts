@@ -2,18 +2,18 @@ import { assert } from "../../../core/base/assert.ts";
 import { wellFormed } from "../../../core/base/text/utf8.ts";
 import type { ResultColumn, ResultWriter } from "../../../core/sql/results/result_writer.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
-import { beginFrame, endFrame } from "../../common/dqlite/frame.ts";
-import { ResponseType } from "../../common/dqlite/response.ts";
-import { writeColumns } from "../../common/dqlite/response_codec.ts";
-import { EndMarker, rowHeaderBytes, ValueType, writeEndMarker } from "../../common/dqlite/tuple/tuple.ts";
+import { beginFrame, endFrame } from "./codec/frame.ts";
+import { ResponseType } from "./codec/response.ts";
+import { writeColumns } from "./codec/response_codec.ts";
+import { EndMarker, rowHeaderBytes, ValueType, writeEndMarker } from "./tuple/tuple.ts";
 import {
   type DeclaredType,
   declaredTypeOf,
   isIso8601,
   StorageClass,
   wireTypeOf,
-} from "../../common/dqlite/tuple/tuple_declared_type.ts";
-import { TupleWriter } from "../../common/dqlite/tuple/tuple_writer.ts";
+} from "./tuple/tuple_declared_type.ts";
+import { TupleWriter } from "./tuple/tuple_writer.ts";
 
 /**
  * The target size of each Rows message in a result. dqlite uses 4 KiB, but clients accept any size, and a

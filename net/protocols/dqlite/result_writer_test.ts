@@ -1,10 +1,9 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { addValues, encodeRows, plainColumns } from "../../../tests/support/encode_rows.ts";
-import { ValueType } from "../../common/dqlite/tuple/tuple.ts";
-import { FrameReader } from "../../common/dqlite/frame_reader.ts";
-import { tupleOf } from "../../common/dqlite/parameters.ts";
-import type { RowsResponse } from "../../common/dqlite/response.ts";
-import { decodeResponse } from "../../common/dqlite/response_codec.ts";
+import { ValueType } from "./tuple/tuple.ts";
+import { FrameReader } from "./codec/frame_reader.ts";
+import { decodeResponse, tupleOf } from "../../../tests/dqlite/client_codec.ts";
+import type { RowsResponse } from "./codec/response.ts";
 import { DqliteResultWriter } from "./result_writer.ts";
 
 function decodePart(part: Uint8Array): RowsResponse {

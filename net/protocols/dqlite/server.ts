@@ -13,7 +13,7 @@ import type { ByteStream } from "../../common/tcp/byte_stream.ts";
 import type { PortTls } from "../../common/tcp/tls_connection.ts";
 import { ADDRESS_NAME } from "./cluster_requests.ts";
 import { DqliteConnection, type DqliteConnectionDeps, type TlsClient } from "./connection.ts";
-import { FrameReader } from "../../common/dqlite/frame_reader.ts";
+import { FrameReader } from "./codec/frame_reader.ts";
 
 type ServerLimits = MessageStreamLimits & { readonly connectionCountMax: number };
 

@@ -6,7 +6,7 @@ import type { Databases } from "../../../core/service/databases.ts";
 import type { Fleet } from "../../../core/service/fleet.ts";
 import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields, SqlParameter } from "../../../core/sql/values.ts";
-import type { Tuple } from "../../common/dqlite/tuple/tuple.ts";
+import type { Tuple } from "./tuple/tuple.ts";
 import { type ClientMemory, Kept } from "../../server/sessions/client_memory.ts";
 import { endsInRequest } from "../../server/sessions/one_request.ts";
 import { afterCommits } from "../../server/sessions/partial_scripts.ts";
@@ -15,9 +15,9 @@ import type { Principal } from "../../common/principal.ts";
 import { ConnectionSettings } from "./connection_settings.ts";
 import { UNNAMED_COLUMN } from "./result_writer.ts";
 import { EMPTY, respond, type Result } from "./result.ts";
-import { FailureError } from "../../common/dqlite/failure.ts";
-import { FAILURE, failureAfterCommit } from "../../common/dqlite/failure_codes.ts";
-import { parametersOf } from "../../common/dqlite/parameters.ts";
+import { FailureError } from "./codec/failure.ts";
+import { FAILURE, failureAfterCommit } from "./codec/failure_codes.ts";
+import { parametersOf } from "./codec/parameters.ts";
 import type {
   ExecRequest,
   ExecSqlRequest,
@@ -27,7 +27,7 @@ import type {
   QueryRequest,
   QuerySqlRequest,
   Unsigned,
-} from "../../common/dqlite/request.ts";
+} from "./codec/request.ts";
 import { COUNTS_CHANGES, statementsOf, type StatementText } from "../../../core/sql_text/statements.ts";
 import { mayShareTemporary } from "../../../core/sql_text/temporary_names.ts";
 import { NO_DATABASE } from "../../../core/base/resources/shared_budget.ts";

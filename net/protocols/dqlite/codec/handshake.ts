@@ -9,14 +9,7 @@
  */
 export type ProtocolVersion = "one" | "legacy";
 
-const WORDS: Record<ProtocolVersion, bigint> = { one: 1n, legacy: 0x8610_4dd7_6043_3fe5n };
-
-/** Returns the 8-byte handshake word. */
-export function encodeHandshake(version: ProtocolVersion): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setBigUint64(0, WORDS[version], true);
-  return bytes;
-}
+export const HANDSHAKE_WORDS: Record<ProtocolVersion, bigint> = { one: 1n, legacy: 0x8610_4dd7_6043_3fe5n };
 
 /**
  * @param word the first 8 bytes of the connection, from `FrameReader.takeWord`
@@ -24,9 +17,9 @@ export function encodeHandshake(version: ProtocolVersion): Uint8Array<ArrayBuffe
  */
 export function decodeHandshake(word: DataView): ProtocolVersion | undefined {
   switch (word.getBigUint64(0, true)) {
-    case WORDS.one:
+    case HANDSHAKE_WORDS.one:
       return "one";
-    case WORDS.legacy:
+    case HANDSHAKE_WORDS.legacy:
       return "legacy";
     default:
       return undefined;

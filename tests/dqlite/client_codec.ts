@@ -1,11 +1,9 @@
-import { assert, assertNever } from "../../../core/base/assert.ts";
-import { EndMarker, readRow, type Tuple, type WireValue, writeEndMarker, writeRow } from "./tuple/tuple.ts";
-import { TupleError } from "./tuple/tuple_error.ts";
-import { TupleReader } from "./tuple/tuple_reader.ts";
-import type { TupleWriter } from "./tuple/tuple_writer.ts";
-import { beginFrame, endFrame, type Frame } from "./frame.ts";
-import type { ProtocolVersion } from "./handshake.ts";
-import { Role } from "./request.ts";
+/** The client's half of the dqlite codec. A node needs only the server's half. */
+import { assertNever } from "../../core/base/assert.ts";
+import { beginFrame, endFrame, type Frame } from "../../net/protocols/dqlite/codec/frame.ts";
+import { HANDSHAKE_WORDS, type ProtocolVersion } from "../../net/protocols/dqlite/codec/handshake.ts";
+import { isInteger, type Parameter } from "../../net/protocols/dqlite/codec/parameters.ts";
+import { type Request, RequestType, Role } from "../../net/protocols/dqlite/codec/request.ts";
 import {
   type FilesResponse,
   type NodeDescription,
@@ -13,7 +11,117 @@ import {
   type Response,
   ResponseType,
   type RowsResponse,
-} from "./response.ts";
+} from "../../net/protocols/dqlite/codec/response.ts";
+import {
+  readRow,
+  type Tuple,
+  ValueType,
+  type WireValue,
+  writeParameters,
+} from "../../net/protocols/dqlite/tuple/tuple.ts";
+import { TupleError } from "../../net/protocols/dqlite/tuple/tuple_error.ts";
+import { TupleReader } from "../../net/protocols/dqlite/tuple/tuple_reader.ts";
+import type { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
+
+/** Returns the 8-byte handshake word. */
+export function encodeHandshake(version: ProtocolVersion): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigUint64(0, HANDSHAKE_WORDS[version], true);
+  return bytes;
+}
+
+/**
+ * Appends a complete frame. On failure, the writer is left unchanged.
+ * @throws TupleError `type` if a string contains a NUL or a parameter does not match its type
+ */
+export function writeRequest(writer: TupleWriter, request: Request): void {
+  const start = beginFrame(writer);
+  try {
+    writeBody(writer, request);
+  } catch (error) {
+    writer.cut(start);
+    throw error;
+  }
+  endFrame(writer, start, RequestType[request.kind], "schema" in request ? request.schema : 0);
+}
+
+function writeBody(writer: TupleWriter, request: Request): void {
+  switch (request.kind) {
+    case "leader":
+    case "describe":
+      return writer.zeros();
+    case "client":
+      return writer.u64(request.clientId);
+    case "heartbeat":
+      return writer.u64(request.timestamp);
+    case "open":
+      writer.text(request.name);
+      writer.u64(request.flags);
+      return writer.text(request.vfs);
+    case "prepare":
+      writer.u64(request.databaseId);
+      return writer.text(request.sql);
+    case "exec":
+    case "query":
+    case "finalize":
+      writer.u32(request.databaseId);
+      writer.u32(request.statementId);
+      if (request.kind !== "finalize") writeParameters(writer, request.schema, request.parameters);
+      return;
+    case "exec_sql":
+    case "query_sql":
+      writer.u64(request.databaseId);
+      writer.text(request.sql);
+      return writeParameters(writer, request.schema, request.parameters);
+    case "interrupt":
+      return writer.u64(request.databaseId);
+    case "connect":
+    case "add":
+      writer.u64(request.nodeId);
+      return writer.text(request.address);
+    case "assign":
+      writer.u64(request.nodeId);
+      return writer.u64(request.role);
+    case "remove":
+    case "transfer":
+      return writer.u64(request.nodeId);
+    case "dump":
+      return writer.text(request.name);
+    case "cluster":
+      return writer.u64(request.format);
+    case "weight":
+      return writer.u64(request.weight);
+    default:
+      assertNever(request, "request");
+  }
+}
+
+/** Converts parameters to a tuple for sending. */
+export function tupleOf(parameters: readonly Parameter[]): Tuple {
+  const types = new Uint8Array(parameters.length);
+  const values = parameters.map((parameter, index): WireValue => {
+    const isReal = typeof parameter === "object" && parameter !== null && "real" in parameter;
+    const value = isReal ? parameter.real : parameter;
+    types[index] = isReal ? ValueType.float : typeOf(value);
+    return value;
+  });
+  return { types, values };
+}
+
+function typeOf(value: WireValue): ValueType {
+  switch (typeof value) {
+    case "number":
+      return isInteger(value) ? ValueType.integer : ValueType.float;
+    case "bigint":
+      return ValueType.integer;
+    case "string":
+      return ValueType.text;
+    case "boolean":
+      return ValueType.boolean;
+    default:
+      return value === null ? ValueType.null : ValueType.blob;
+  }
+}
 
 /** Context that is needed to decode a response but is not part of its bytes. */
 export interface ResponseOptions {
@@ -24,101 +132,6 @@ export interface ResponseOptions {
 }
 
 const CURRENT: ResponseOptions = { version: "one", clusterFormat: 1 };
-
-/**
- * Appends a complete frame. On failure, the writer is left unchanged.
- * @throws TupleError `type` if a value does not match its type
- */
-export function writeResponse(writer: TupleWriter, response: Response): void {
-  const start = beginFrame(writer);
-  try {
-    writeBody(writer, response);
-  } catch (error) {
-    writer.cut(start);
-    throw error;
-  }
-  const hasTail = response.kind === "statement" && response.tailOffset !== undefined;
-  endFrame(writer, start, ResponseType[response.kind], hasTail ? 1 : 0);
-}
-
-/** Writes an untrusted string, replacing NUL characters, which the format cannot represent. */
-function writeTextWithoutNul(writer: TupleWriter, text: string): void {
-  writer.text(text.includes("\0") ? text.replaceAll("\0", "\ufffd") : text);
-}
-
-/** Writes the column names that start every part of a result. */
-export function writeColumns(writer: TupleWriter, columns: readonly string[]): void {
-  writer.u64(columns.length);
-  for (const column of columns) writeTextWithoutNul(writer, column);
-}
-
-function writeBody(writer: TupleWriter, response: Response): void {
-  switch (response.kind) {
-    case "failure":
-      writer.u64(response.code);
-      return writeTextWithoutNul(writer, response.message);
-    case "node":
-      writer.u64(response.nodeId);
-      return writer.text(response.address);
-    case "node_legacy":
-      return writer.text(response.address);
-    case "welcome":
-      return writer.u64(response.heartbeatTimeoutMs);
-    case "nodes":
-      return writeNodes(writer, response);
-    case "database":
-      writer.u32(response.databaseId);
-      return writer.u32(0);
-    case "statement":
-      writer.u32(response.databaseId);
-      writer.u32(response.statementId);
-      writer.u64(response.parameterCount);
-      if (response.tailOffset !== undefined) writer.u64(response.tailOffset);
-      return;
-    case "result":
-      writer.i64(response.lastInsertRowid);
-      return writer.u64(response.changes);
-    case "rows":
-      return writeRows(writer, response);
-    case "empty":
-      return writer.zeros();
-    case "files":
-      return writeFiles(writer, response);
-    case "metadata":
-      writer.u64(response.failureDomain);
-      return writer.u64(response.weight);
-    default:
-      assertNever(response, "response");
-  }
-}
-
-function writeNodes(writer: TupleWriter, { format, nodes }: NodesResponse): void {
-  writer.u64(nodes.length);
-  for (const { nodeId, address, role } of nodes) {
-    writer.u64(nodeId);
-    writer.text(address);
-    if (format === 1) writer.u64(role);
-  }
-}
-
-function writeRows(writer: TupleWriter, { columns, rows, isLast }: RowsResponse): void {
-  writeColumns(writer, columns);
-  for (const row of rows) {
-    assert(row.values.length === columns.length && columns.length > 0, "A row has a value for each column");
-    writeRow(writer, row);
-  }
-  writeEndMarker(writer, isLast ? EndMarker.done : EndMarker.more);
-}
-
-function writeFiles(writer: TupleWriter, { files }: FilesResponse): void {
-  writer.u64(files.length);
-  for (const { name, content } of files) {
-    assert(content.byteLength % 8 === 0, () => `${name} has ${content.byteLength} bytes, not whole words`);
-    writer.text(name);
-    writer.u64(content.byteLength);
-    writer.bytes(content);
-  }
-}
 
 /**
  * Decodes a response. Blobs and file contents are views into the frame.

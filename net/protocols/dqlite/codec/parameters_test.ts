@@ -1,8 +1,9 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
-import { readParameters, ValueType, writeParameters } from "./tuple/tuple.ts";
-import { TupleReader } from "./tuple/tuple_reader.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
-import { type Parameter, parametersOf, tupleOf } from "./parameters.ts";
+import { readParameters, ValueType, writeParameters } from "../tuple/tuple.ts";
+import { TupleReader } from "../tuple/tuple_reader.ts";
+import { TupleWriter } from "../tuple/tuple_writer.ts";
+import { type Parameter, parametersOf } from "./parameters.ts";
+import { tupleOf } from "../../../../tests/dqlite/client_codec.ts";
 
 Deno.test("tupleOf() and parametersOf() distinguish integers from reals", () => {
   const parameters: Parameter[] = [

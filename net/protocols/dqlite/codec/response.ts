@@ -1,5 +1,5 @@
 /** Response types of the dqlite protocol. See `response_codec.ts` for the encoding. */
-import type { Tuple } from "./tuple/tuple.ts";
+import type { Tuple } from "../tuple/tuple.ts";
 import type { Failure } from "./failure.ts";
 import type { Role, Unsigned } from "./request.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { ERROR_CODES, type ErrorCode, NodeError } from "../../../core/base/errors.ts";
-import { TupleError } from "./tuple/tuple_error.ts";
+import { ERROR_CODES, type ErrorCode, NodeError } from "../../../../core/base/errors.ts";
+import { TupleError } from "../tuple/tuple_error.ts";
 import { FailureError } from "./failure.ts";
 import { FAILURE, failureAfterCommit, FailureCode, failureOf, isRetriedByClients } from "./failure_codes.ts";
 

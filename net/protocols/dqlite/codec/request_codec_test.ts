@@ -1,13 +1,13 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import * as fc from "fast-check";
-import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { TupleError } from "./tuple/tuple_error.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { TupleError } from "../tuple/tuple_error.ts";
+import { TupleWriter } from "../tuple/tuple_writer.ts";
 import { FailureError } from "./failure.ts";
 import { FrameReader } from "./frame_reader.ts";
-import { tupleOf } from "./parameters.ts";
+import { tupleOf, writeRequest } from "../../../../tests/dqlite/client_codec.ts";
 import { type Request, type RequestKind, RequestType } from "./request.ts";
-import { decodeRequest, writeRequest } from "./request_codec.ts";
+import { decodeRequest } from "./request_codec.ts";
 
 const id = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map((each) => each < 2n ** 53n ? Number(each) : each);
 const text = fc.string({ unit: "binary", maxLength: 80 }).map((each) => each.replaceAll("\0", ""));

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import * as fc from "fast-check";
-import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { TupleWriter } from "../tuple/tuple_writer.ts";
 import { FailureCode, failureOf } from "./failure_codes.ts";
 import { beginFrame, endFrame, type Frame, FrameError, writeHead } from "./frame.ts";
 import { FrameReader } from "./frame_reader.ts";

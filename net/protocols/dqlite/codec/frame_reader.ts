@@ -1,6 +1,6 @@
-import { assert } from "../../../core/base/assert.ts";
-import { LIMITS } from "../../../core/base/limits.ts";
-import type { MessageReader } from "../tcp/message_stream.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import { LIMITS } from "../../../../core/base/limits.ts";
+import type { MessageReader } from "../../../common/tcp/message_stream.ts";
 import { type Frame, FRAME_HEAD_BYTES, FrameError } from "./frame.ts";
 
 /** The maximum memory to allocate for a body before its bytes arrive, regardless of the length in the header. */

@@ -1,10 +1,8 @@
-import { assertNever } from "../../../core/base/assert.ts";
-import { readParameters, writeParameters } from "./tuple/tuple.ts";
-import { TupleReader } from "./tuple/tuple_reader.ts";
-import type { TupleWriter } from "./tuple/tuple_writer.ts";
+import { readParameters } from "../tuple/tuple.ts";
+import { TupleReader } from "../tuple/tuple_reader.ts";
 import { FailureError } from "./failure.ts";
 import { FAILURE } from "./failure_codes.ts";
-import { beginFrame, endFrame, type Frame } from "./frame.ts";
+import type { Frame } from "./frame.ts";
 import {
   type PreparedStatementFields,
   type Request,
@@ -88,72 +86,6 @@ export function decodeRequest(frame: Frame): Request {
     throw new FailureError(hasTwoSchemas ? FAILURE.schemaUnknown : FAILURE.schemaMalformed);
   }
   return DECODERS[kind](new TupleReader(frame.body), schema);
-}
-
-/**
- * Appends a complete frame. On failure, the writer is left unchanged.
- * @throws TupleError `type` if a string contains a NUL or a parameter does not match its type
- */
-export function writeRequest(writer: TupleWriter, request: Request): void {
-  const start = beginFrame(writer);
-  try {
-    writeBody(writer, request);
-  } catch (error) {
-    writer.cut(start);
-    throw error;
-  }
-  endFrame(writer, start, RequestType[request.kind], "schema" in request ? request.schema : 0);
-}
-
-function writeBody(writer: TupleWriter, request: Request): void {
-  switch (request.kind) {
-    case "leader":
-    case "describe":
-      return writer.zeros();
-    case "client":
-      return writer.u64(request.clientId);
-    case "heartbeat":
-      return writer.u64(request.timestamp);
-    case "open":
-      writer.text(request.name);
-      writer.u64(request.flags);
-      return writer.text(request.vfs);
-    case "prepare":
-      writer.u64(request.databaseId);
-      return writer.text(request.sql);
-    case "exec":
-    case "query":
-    case "finalize":
-      writer.u32(request.databaseId);
-      writer.u32(request.statementId);
-      if (request.kind !== "finalize") writeParameters(writer, request.schema, request.parameters);
-      return;
-    case "exec_sql":
-    case "query_sql":
-      writer.u64(request.databaseId);
-      writer.text(request.sql);
-      return writeParameters(writer, request.schema, request.parameters);
-    case "interrupt":
-      return writer.u64(request.databaseId);
-    case "connect":
-    case "add":
-      writer.u64(request.nodeId);
-      return writer.text(request.address);
-    case "assign":
-      writer.u64(request.nodeId);
-      return writer.u64(request.role);
-    case "remove":
-    case "transfer":
-      return writer.u64(request.nodeId);
-    case "dump":
-      return writer.text(request.name);
-    case "cluster":
-      return writer.u64(request.format);
-    case "weight":
-      return writer.u64(request.weight);
-    default:
-      assertNever(request, "request");
-  }
 }
 
 function decodeText(reader: TupleReader): { databaseId: Unsigned; sql: string } {

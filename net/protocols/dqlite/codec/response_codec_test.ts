@@ -1,13 +1,13 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import * as fc from "fast-check";
-import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { TupleError } from "./tuple/tuple_error.ts";
-import { TupleWriter } from "./tuple/tuple_writer.ts";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { TupleError } from "../tuple/tuple_error.ts";
+import { TupleWriter } from "../tuple/tuple_writer.ts";
 import type { Frame } from "./frame.ts";
 import { FrameReader } from "./frame_reader.ts";
-import { tupleOf } from "./parameters.ts";
+import { decodeResponse, tupleOf } from "../../../../tests/dqlite/client_codec.ts";
 import type { Response } from "./response.ts";
-import { decodeResponse, writeResponse } from "./response_codec.ts";
+import { writeResponse } from "./response_codec.ts";
 
 const SAMPLES: readonly Response[] = [
   { kind: "failure", code: 2067, message: "UNIQUE constraint failed: t.i" },

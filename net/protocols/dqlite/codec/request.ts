@@ -1,5 +1,5 @@
 /** Request types of the dqlite protocol. See `request_codec.ts` for the encoding. */
-import type { ParameterForm, Tuple } from "./tuple/tuple.ts";
+import type { ParameterForm, Tuple } from "../tuple/tuple.ts";
 
 /**
  * An unsigned 64-bit integer. Values above 2^53 - 1 are bigints. The node IDs that dqlite generates can be

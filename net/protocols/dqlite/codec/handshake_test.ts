@@ -1,5 +1,6 @@
 import { equal } from "node:assert/strict";
-import { decodeHandshake, encodeHandshake } from "./handshake.ts";
+import { decodeHandshake } from "./handshake.ts";
+import { encodeHandshake } from "../../../../tests/dqlite/client_codec.ts";
 
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 

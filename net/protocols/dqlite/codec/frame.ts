@@ -1,7 +1,7 @@
 /** A frame has the layout `u32 body length in words | u8 type | u8 schema | u16 unused | body`. */
-import { assert } from "../../../core/base/assert.ts";
-import { MessageError } from "../tcp/message_stream.ts";
-import type { TupleWriter } from "./tuple/tuple_writer.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import { MessageError } from "../../../common/tcp/message_stream.ts";
+import type { TupleWriter } from "../tuple/tuple_writer.ts";
 
 export const FRAME_HEAD_BYTES = 8;
 const WORD_BYTES = 8;

@@ -3,9 +3,14 @@
  * finds the leader and lets `database/sql` silently retry the statement. The server may send those codes only
  * if nothing was written. The same holds for code 5 and the text `database is locked`, on which applications retry.
  */
-import { ERROR_CODES, type ErrorCode, type ErrorRecord, toErrorRecord } from "../../../core/base/errors.ts";
-import { MessageError } from "../tcp/message_stream.ts";
-import { TupleError } from "./tuple/tuple_error.ts";
+import {
+  ERROR_CODES,
+  type ErrorCode,
+  type ErrorRecord,
+  toErrorRecord,
+} from "../../../../core/base/errors.ts";
+import { MessageError } from "../../../common/tcp/message_stream.ts";
+import { TupleError } from "../tuple/tuple_error.ts";
 import { type Failure, FailureError } from "./failure.ts";
 
 /** SQLite's codes (https://www.sqlite.org/rescode.html), dqlite's codes, and one walraft-specific code. */

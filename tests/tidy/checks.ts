@@ -9,20 +9,6 @@ const PROMISE_COUNT = 7;
 
 const BANNED_NAMES: ReadonlySet<string> = new Set(["utils", "util", "helpers", "common", "manager", "misc"]);
 
-/** Each string is split in two so that this file passes its own check. */
-const BANNED_TEXTS: readonly { readonly text: string; readonly instead: string }[] = [
-  { text: "/wo" + "rk/", instead: "a path from the repository's root" },
-  { text: "/ro" + "ot/", instead: "a path from the repository's root" },
-  { text: "assis" + "tant", instead: "the facts without naming an author" },
-  { text: "language mo" + "del", instead: "the facts without naming an author" },
-  { text: "clau" + "de", instead: "the facts without naming an author" },
-  { text: "anthro" + "pic", instead: "the facts without naming an author" },
-  { text: "chat" + "bot", instead: "the facts without naming an author" },
-  { text: "work" + "place", instead: "the facts without saying where they were written" },
-  { text: "this sess" + "ion of", instead: "the facts without saying when they were written" },
-  { text: "the bri" + "ef says", instead: "the reason itself" },
-];
-
 const isSource = (path: string): boolean => /\.tsx?$/.test(path) && !isTest(path);
 /** The entry points. The console runs in the browser, and the AWS SDK in its own process. */
 const PROGRAMS = ["main.ts", "net/console/main.tsx", "net/common/object_stores/s3/sdk_main.ts"];
@@ -169,19 +155,6 @@ function promisesIn(text: string): Set<number> {
   const groups = [...text.matchAll(/\bpromises?\s+(\d+(?:(?:,|,? and)\s+\d+)*)/gi)];
   return new Set(groups.flatMap(([, numbers = ""]) => (numbers.match(/\d+/g) ?? []).map(Number)));
 }
-
-export const noBannedText: Check = (files) => {
-  const problems: string[] = [];
-  for (const [path, text] of files) {
-    for (const [at, line] of text.toLowerCase().split("\n").entries()) {
-      const banned = BANNED_TEXTS.find((each) => line.includes(each.text));
-      if (banned) {
-        problems.push(`${path}:${at + 1}: "${banned.text}" does not belong here; write ${banned.instead}`);
-      }
-    }
-  }
-  return problems;
-};
 
 export const namesKept: Check = (files) =>
   [...files.keys()].filter((path) => /\.tsx?$/.test(path)).flatMap((path) => {

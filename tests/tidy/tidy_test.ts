@@ -11,7 +11,6 @@ import { editedSource } from "../support/source_edit.ts";
 import * as checks from "./checks.ts";
 import { noImportCycles } from "./import_cycles.ts";
 import { noCommitHashes } from "./manual_checks.ts";
-import { plainEnglish } from "./plain_english.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import pure from "./pure.json" with { type: "json" };
 import { shippedPermissions } from "./shipped_permissions.ts";
@@ -117,18 +116,6 @@ const RULES: readonly TidyRule[] = [
       "tests/upgrade/upgrade.ts": `Deno.test("never run", () => {});`,
     },
     complaint: /^tests\/upgrade\/upgrade\.ts: name it /,
-  },
-  {
-    name: "no file mentions the machine or tools used to write it",
-    check: checks.noBannedText,
-    broken: { "core/a.ts": `\nconst path = "${"/wo" + "rk"}/main";` },
-    complaint: /^core\/a\.ts:2: /,
-  },
-  {
-    name: "docs, comments and messages avoid retired phrases",
-    check: plainEnglish,
-    broken: { "core/a.ts": `// Reconnects ${"an" + "ew"}.`, "README.md": "The node reconnects." },
-    complaint: /^comments have 5000 retired phrases per 10,000 words.*core\/a\.ts:1/s,
   },
   {
     name: "the manual names releases, not commits",

@@ -17,7 +17,7 @@ Deno.test("a change selects the fixed core, its directory's tests and those that
   deepStrictEqual(added("net/protocols/line/deleted.ts"), ["tests/cluster/line_test.ts"]);
   deepStrictEqual(added("tests/cluster/tls_test.ts"), ["tests/cluster/tls_test.ts"]);
   const forLog = added("core/log/log.ts");
-  ok(forLog.includes("core/log/log_crash_test.ts") && forLog.includes("tests/sim/sim_soak.ts"));
+  ok(forLog.includes("tests/sim/sim_soak.ts"));
 });
 
 Deno.test("a changed fixture, golden file or page selects the tests that use it", () => {

@@ -22,6 +22,7 @@ export interface Placement {
 
 /** These files are in the first tier unless they were measured as slow. */
 const BY_COST: Placement = { tier: "first", runs: "together" };
+const FIRST: Placement = { tier: "first", runs: "together" };
 const CI: Placement = { tier: "ci", runs: "alone" };
 const CI_SHARING: Placement = { tier: "ci", runs: "sharing" };
 const CI_TOGETHER: Placement = { tier: "ci", runs: "together" };
@@ -32,7 +33,11 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   [/^(bench|tests\/(build|cluster|grpsqlite))\/.*_soak\.ts$/, CI],
   [/^tests\/cluster\/main_job_test\.ts$/, { tier: "first", runs: "alone" }],
   // Almost any change can break the repository's rules or outdate the generated reference.
-  [/^tests\/(tidy\/.*|tiers\/.*|docs\/reference)_test\.ts$/, { tier: "first", runs: "together" }],
+  [/^tests\/(tidy\/.*|tiers\/.*|docs\/reference)_test\.ts$/, FIRST],
+  // The main tests of access, recovery and undo are worth their cost.
+  [/^net\/server\/access\/(access|granted_methods|granted_node|revocation|tokens)_test\.ts$/, FIRST],
+  [/^core\/(log\/(log_crash|recovery|recovery_rules)|node\/start\/recover_data)_test\.ts$/, FIRST],
+  [/^net\/(client\/undo\/.*|cli\/backup\/undo)_test\.ts$/, FIRST],
   [/^tests\/build\/(drizzle_1|typed_queries)_test\.ts$/, CI_SHARING],
   [/^tests\/cluster\/(export_load|jobs_command|tables)_test\.ts$/, CI_SHARING],
   [/^tests\/clients\/(migrations|rebuilds|wordpress)_test\.ts$/, CI_SHARING],

@@ -8,6 +8,7 @@ import {
   UNFINISHED,
 } from "../../../../tests/support/sqlite_snapshots.ts";
 import { changeCounterOf } from "../../../pages/database_header.ts";
+import { validFrames } from "../../sqlite_format/wal_format.ts";
 import type { CommittedView } from "./committed_view.ts";
 
 const WAL = "PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0;";
@@ -69,9 +70,12 @@ Deno.test("a view has the pages that SQLite's recovery leaves, and a new salt on
 
 Deno.test("a view omits the uncommitted frames that arrive together with a WAL's last commit", () =>
   withView(async (show) => {
-    const [committed, unfinished] = snapshotsAfter([`${WAL} ${TABLE}`, UNFINISHED]);
-    ok(unfinished!["app.db-wal"]!.length > committed!["app.db-wal"]!.length, "The transaction did not spill");
-    ok(Buffer.compare(await show(unfinished!), recovered(committed!)) === 0);
+    const [committed, next] = snapshotsAfter([`${WAL} ${TABLE}`, "UPDATE t SET n = -n"]);
+    // The frames that SQLite spills early can lack their checksums, so this commit loses its last frame instead.
+    const wal = Buffer.from(next!["app.db-wal"]!.subarray(0, -FRAME_BYTES));
+    const frames = [...validFrames({ readAt: (into, at) => wal.subarray(at).copy(into) })];
+    strictEqual(frames.at(-1)!.pageCount, 0, "The WAL has no valid frame after its last commit");
+    ok(Buffer.compare(await show({ ...next, "app.db-wal": wal }), recovered(committed!)) === 0);
   }));
 
 Deno.test("a view notices a commit that has replaced another one in the WAL", () =>

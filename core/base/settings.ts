@@ -9,8 +9,15 @@ export const SETTINGS_DATABASE = "_walraft";
 /** Query options for reading settings. `toRows` parses the result. */
 export const AS_ROWS = { format: "json", rowShape: "arrays" } as const;
 
+const UTF8 = new TextDecoder();
+
+/** Parses the fields of a result in the format `json`, which lack the braces of an object. */
+export function parseFields<Fields>(fields: Uint8Array): Fields {
+  return JSON.parse(`{${UTF8.decode(fields)}}`);
+}
+
 export function toRows<Row>(fields: Uint8Array): Row[] {
-  return JSON.parse(`{${new TextDecoder().decode(fields)}}`).rows;
+  return parseFields<{ rows: Row[] }>(fields).rows;
 }
 
 /**

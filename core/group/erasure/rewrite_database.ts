@@ -2,7 +2,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { AS_ROWS, toRows } from "../../base/settings.ts";
+import { AS_ROWS, parseFields, toRows } from "../../base/settings.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { WriteResponse } from "../../service/sql.ts";
 import { quotedName } from "../../sql_text/table_references.ts";
@@ -69,7 +69,8 @@ async function purgeFts5(table: string, run: Run): Promise<void> {
     `CREATE VIRTUAL TABLE temp.words USING fts5vocab(main, ${quotedName(table)}, row)`,
     `${mayHaveDeletions} UNION ALL ${hasDeletedKey} LIMIT 1`,
   );
-  if (JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).results[2].rows.length === 0) return;
+  const { results } = parseFields<{ results: { rows: unknown[] }[] }>(fields.bytes);
+  if (results[2]!.rows.length === 0) return;
   const name = quotedName(table);
   const matchesContent = `INSERT INTO ${name} (${name}, rank) VALUES ('integrity-check', 1)`;
   try {

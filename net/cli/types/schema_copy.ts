@@ -1,3 +1,4 @@
+import { parseFields } from "../../../core/base/settings.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { SystemClock } from "../../../core/host/system_clock.ts";
 import { SystemRandom } from "../../../core/host/system_random.ts";
@@ -107,7 +108,7 @@ export class SchemaCopy implements Disposable {
       rowShape: "objects",
       runMsMax: Infinity,
     });
-    return JSON.parse(`{${new TextDecoder().decode(bytes)}}`).rows ?? [];
+    return parseFields<{ rows?: Row[] }>(bytes).rows ?? [];
   }
 
   [Symbol.dispose](): void {

@@ -63,7 +63,7 @@ function newKey(): string {
   const random = crypto.getRandomValues(new Uint8Array(10));
   random[0] = 0x70 | (random[0]! & 0x0f);
   random[2] = 0x80 | (random[2]! & 0x3f);
-  const digits = time + Array.from(random, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const digits = time + random.toHex();
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 

@@ -173,11 +173,6 @@ function takeLiteral(builder: PartBuilder, sql: string, start: number, end: numb
   if (!isBlob) return builder.replace(start, end, content.replaceAll("''", "'"));
   // An invalid blob literal is left in place for SQLite to reject.
   if (content.length % 2 === 0 && !/[^0-9a-f]/i.test(content)) {
-    builder.replace(start - 1, end, fromHex(content));
+    builder.replace(start - 1, end, Uint8Array.fromHex(content));
   }
-}
-
-/** Older browsers lack `Uint8Array.fromHex`. */
-function fromHex(hex: string): Uint8Array {
-  return new Uint8Array(hex.length / 2).map((_, at) => parseInt(hex.slice(2 * at, 2 * at + 2), 16));
 }

@@ -33,7 +33,7 @@ export function fromCutColumn(value: SqlValue): Cell {
   const kind = text.startsWith("t") ? "text" : "blob";
   const byteCount = Number(text.slice(1, HEADER_LENGTH));
   const beginning = text.slice(HEADER_LENGTH);
-  return new CutValue(kind, byteCount, kind === "text" ? beginning : fromHex(beginning), value);
+  return new CutValue(kind, byteCount, kind === "text" ? beginning : Uint8Array.fromHex(beginning), value);
 }
 
 /**
@@ -43,8 +43,4 @@ export function fromCutColumn(value: SqlValue): Cell {
 function encodingOf(header: Uint8Array): string {
   if (header[0] === 0) return "utf-16be";
   return header[1] === 0 ? "utf-16le" : "utf-8";
-}
-
-export function fromHex(hex: string): Uint8Array {
-  return Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));
 }

@@ -1,7 +1,6 @@
 import type { SqlParameter } from "../../client/mod.ts";
 import { type Affinity, affinityOf, quoteName, type Table } from "./table_schema.ts";
 import { FILE_NAME_COLUMNS } from "../grid/cell.ts";
-import { fromHex } from "./cut_columns.ts";
 
 /** Maps each operator's name in the URL to its label. */
 export const FILTER_OPERATORS = {
@@ -86,7 +85,7 @@ function toCondition(name: string, { operator, text }: RowFilter, affinity: Affi
  */
 function toOperands(text: string, affinity: Affinity): SqlParameter[] {
   const hex = /^x'((?:[0-9a-f]{2})*)'$/i.exec(text)?.[1];
-  if (hex !== undefined) return [text, fromHex(hex)];
+  if (hex !== undefined) return [text, Uint8Array.fromHex(hex)];
   const number = affinity === "none" ? parseNumber(text) : undefined;
   return number === undefined ? [text] : [text, number];
 }

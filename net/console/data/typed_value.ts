@@ -2,7 +2,6 @@
 import type { SqlParameter, SqlValue } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { findMismatch } from "./column_fit.ts";
-import { fromHex } from "./cut_columns.ts";
 import type { Editor } from "./editors/editor_kind.ts";
 import { isJsonDocument, jsonError } from "./editors/json_text.ts";
 import { isLossyText } from "./row_edit.ts";
@@ -43,7 +42,7 @@ export function fromTypedText(
   const affinity = affinityOf(column.type, isStrict);
   const hex = /^x'((?:[0-9a-f]{2})*)'$/i.exec(text.trim())?.[1];
   const takesBlob = before instanceof Uint8Array || (affinity === "none" && typeof before !== "string");
-  if (hex !== undefined && takesBlob) return fromHex(hex);
+  if (hex !== undefined && takesBlob) return Uint8Array.fromHex(hex);
   if (typeof before === "string") return restoreLineEndings(text, before) ?? text;
   return affinity === "none" ? parseNumber(text) ?? text : text;
 }

@@ -51,13 +51,13 @@ export function toCellText(cell: Cell): CellText {
 export function toCopyText(cell: SqlValue): string {
   if (cell === null) return "";
   if (typeof cell === "number") return realText(cell);
-  return cell instanceof Uint8Array ? toHex(cell) : String(cell);
+  return cell instanceof Uint8Array ? cell.toHex() : String(cell);
 }
 
 /** Formats a value for editing. Blobs use SQL notation, such as `x'00ff'`. */
 export function toTypedText(value: SqlValue): string {
   if (value === null) return "";
-  if (value instanceof Uint8Array) return `x'${toHex(value)}'`;
+  if (value instanceof Uint8Array) return `x'${value.toHex()}'`;
   return typeof value === "number" ? realText(value) : String(value);
 }
 
@@ -68,13 +68,9 @@ export function realText(value: number): string {
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-export function toHex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
 function blobText(beginning: Uint8Array, byteCount: number): string {
   if (byteCount === 0) return formatBytes(0);
-  const hex = toHex(beginning.subarray(0, BLOB_BYTES_SHOWN));
+  const hex = beginning.subarray(0, BLOB_BYTES_SHOWN).toHex();
   return `${formatBytes(byteCount)}  ${hex}${byteCount > BLOB_BYTES_SHOWN ? "…" : ""}`;
 }
 

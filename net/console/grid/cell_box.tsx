@@ -6,7 +6,7 @@ import { formatBytes } from "../../common/format_bytes.ts";
 import { useAction } from "../parts/use_action.ts";
 import { saveFile } from "../files/save_file.ts";
 import { useFileNames } from "../mounts/file_names.ts";
-import { type InputWarning, toCopyText, toHex, toTypedText } from "./cell.ts";
+import { type InputWarning, toCopyText, toTypedText } from "./cell.ts";
 import { imageType } from "./image_type.ts";
 import "./cell_box.css";
 
@@ -313,7 +313,7 @@ function hexDump(bytes: Uint8Array): string {
   const shown = Math.min(bytes.length, HEX_DUMP_BYTES_MAX);
   for (let at = 0; at < shown; at += HEX_LINE_BYTES) {
     const part = bytes.subarray(at, Math.min(shown, at + HEX_LINE_BYTES));
-    const hex = toHex(part).replace(/.{8}/g, "$& ").padEnd(2 * HEX_LINE_BYTES + 4);
+    const hex = part.toHex().replace(/.{8}/g, "$& ").padEnd(2 * HEX_LINE_BYTES + 4);
     const text = Array.from(part, (byte) => byte > 0x1f && byte < 0x7f ? String.fromCharCode(byte) : "·");
     lines.push(`${at.toString(16).padStart(6, "0")}  ${hex} ${text.join("")}`);
   }

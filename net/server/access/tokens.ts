@@ -6,6 +6,7 @@ import type { Clock, Random } from "../../../core/base/ports.ts";
 import {
   AS_ROWS,
   isNothingSet,
+  parseFields,
   SETTINGS_DATABASE,
   toRows,
   toSettingsError,
@@ -165,7 +166,7 @@ export class Tokens {
       { sql: CREATE_REVOKED, parameters: [] },
       { sql, parameters: [...after, ...before ?? []] },
     ]);
-    return JSON.parse(`{${new TextDecoder().decode(fields.bytes)}}`).results.at(-1).changes === 1;
+    return parseFields<{ results: { changes: number }[] }>(fields.bytes).results.at(-1)!.changes === 1;
   }
 
   /** Returns the accounts with this user name, one per host, or all accounts if `name` is undefined. */

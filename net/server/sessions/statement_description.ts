@@ -1,3 +1,4 @@
+import { toRows } from "../../../core/base/settings.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 
 /** A statement's parameters and result columns, as reported by SQLite. */
@@ -12,9 +13,7 @@ export interface StatementDescription {
 
 /** See `core/sql/statement_description.ts`. */
 export function toDescription({ bytes }: EncodedFields): StatementDescription {
-  const { rows } = JSON.parse(`{${new TextDecoder().decode(bytes)}}`) as {
-    rows: [part: string, name: string | number | null, detail: string | number | null][];
-  };
+  const rows = toRows<[part: string, name: string | number | null, detail: string | number | null]>(bytes);
   const [[, isReadOnly, isExplain] = []] = rows;
   const named = (wanted: string) => rows.filter(([part]) => part === wanted);
   return {

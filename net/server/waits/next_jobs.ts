@@ -1,3 +1,4 @@
+import { toRows } from "../../../core/base/settings.ts";
 import { callText } from "../../../core/sql_text/call_statement.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { NodeService } from "../../../core/service/node_service.ts";
@@ -10,7 +11,6 @@ const POLL_PAUSE_FACTOR = 20;
 const POLL_PAUSE_MS = 20;
 const POLL_PAUSE_MS_MAX = 200;
 const POLL_MS_MAX = 10_000;
-const UTF8 = new TextDecoder();
 
 /** Calls `jobs.next` on this node's copy of the database. */
 export async function queryNext(
@@ -27,7 +27,7 @@ export async function queryNext(
     format: "json",
     rowShape: "arrays",
   });
-  const { rows: [[result]] } = JSON.parse(`{${UTF8.decode(response.fields.bytes)}}`) as { rows: [[string]] };
+  const [result] = toRows<[string]>(response.fields.bytes)[0]!;
   return JSON.parse(result);
 }
 

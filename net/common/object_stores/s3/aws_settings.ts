@@ -1,4 +1,5 @@
 /** Reads the credentials, region and endpoint from the same places as the AWS CLI. */
+import { type EndpointVariant, readEndpointVariant, requireS3Endpoint } from "./amazon_endpoints.ts";
 import { type CredentialSource, findCredentials, requireHeaderText } from "./credential_source.ts";
 import { readDialect } from "./store_dialect.ts";
 
@@ -8,6 +9,8 @@ interface StoreSettings {
   readonly region: string | undefined;
   /** The URL of an S3-compatible store, or undefined for Amazon S3. */
   readonly endpoint: string | undefined;
+  /** Applies only if there is no `endpoint`. */
+  readonly variant?: EndpointVariant;
   /** Whether the bucket goes in the host name or in the path. By default, the endpoint determines the style. */
   readonly addressing?: "virtual" | "path";
   /** Whether the store is Google Cloud Storage, whose conditional writes differ from Amazon's. */
@@ -66,6 +69,8 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
   }
   const region = given("AWS_REGION", "AWS_DEFAULT_REGION") ?? rest?.get("region") ?? keys?.get("region");
   requireHeaderText("AWS_REGION", region);
+  const variant = readEndpointVariant(given, rest);
+  if (endpoint === undefined && region !== undefined) requireS3Endpoint(region, variant);
   const stsEndpoint = given("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL") ?? service?.get("sts.endpoint_url") ??
     rest?.get("endpoint_url");
   const { allowsInstanceRole = false } = sources;
@@ -77,10 +82,12 @@ export function readAwsSettings(sources: AwsSources): AwsSettings {
       sectionsOf,
       region,
       stsEndpoint,
+      variant,
       allowsInstanceRole,
     }),
     region,
     endpoint,
+    variant,
     ...readDialect(given, endpoint),
     authority,
   };

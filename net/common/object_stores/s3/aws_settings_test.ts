@@ -48,6 +48,7 @@ Deno.test("readAwsSettings() reads the profile's credentials, region and endpoin
     sessionToken: undefined,
     region: "eu-central-1",
     endpoint: undefined,
+    variant: { isFips: false, isDualStack: false },
     authority: undefined,
   });
   assert.deepEqual(read({ AWS_PROFILE: "backup" }), {
@@ -56,6 +57,7 @@ Deno.test("readAwsSettings() reads the profile's credentials, region and endpoin
     sessionToken: "token==",
     region: "auto",
     endpoint: "https://r2.example",
+    variant: { isFips: false, isDualStack: false },
     authority: "PEM",
   });
 });

@@ -1,4 +1,5 @@
 /** Chooses the source of the AWS credentials from environment variables and profiles. Makes no requests. */
+import { amazonStsUrl, type EndpointVariant } from "./amazon_endpoints.ts";
 
 export interface AwsKeys {
   readonly accessKeyId: string;
@@ -39,6 +40,7 @@ interface CredentialSettings {
   readonly sectionsOf: (profile: string) => readonly (ReadonlyMap<string, string> | undefined)[];
   readonly region: string | undefined;
   readonly stsEndpoint: string | undefined;
+  readonly variant: EndpointVariant;
   readonly allowsInstanceRole: boolean;
 }
 
@@ -167,11 +169,11 @@ function namedSource(settings: CredentialSettings, name: string): CredentialSour
   }
 }
 
-function roleOf({ region = "us-east-1", stsEndpoint }: CredentialSettings, arn: string, get: Lookup): Role {
-  const amazon = `https://sts.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+function roleOf(settings: CredentialSettings, arn: string, get: Lookup): Role {
+  const { region = "us-east-1", stsEndpoint, variant } = settings;
   return {
     arn,
-    url: httpUrl("the STS endpoint", stsEndpoint ?? amazon).href,
+    url: httpUrl("the STS endpoint", stsEndpoint ?? amazonStsUrl(region, variant)).href,
     region,
     sessionName: get("role_session_name") ?? "walraft",
     externalId: get("external_id"),

@@ -9,6 +9,7 @@ import { outgoingFetch } from "../../fetch/proxy_bypass.ts";
 import { timedFetch, type WholeResponse } from "../../fetch/timed_fetch.ts";
 import { type TrustingFetch, trustingFetch } from "../../fetch/trusting_fetch.ts";
 import { archiveFailed, type StoreDeps } from "../store_deps.ts";
+import { amazonS3Url } from "./amazon_endpoints.ts";
 import type { AwsSettings } from "./aws_settings.ts";
 import type { AwsKeys } from "./credential_source.ts";
 import { isTransientFailure, KeyCache } from "./key_cache.ts";
@@ -229,14 +230,13 @@ export class S3Requests {
  * @param key the object key, or undefined to get the URL of the bucket
  */
 export function objectUrl(
-  { endpoint, region, addressing }: Pick<AwsSettings, "endpoint" | "addressing"> & {
+  { endpoint, region, variant, addressing }: Pick<AwsSettings, "endpoint" | "variant" | "addressing"> & {
     readonly region: string;
   },
   bucket: string,
   key: string | undefined,
 ): URL {
-  const amazon = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
-  const root = endpoint?.replace(/\/+$/, "") ?? `https://${amazon}`;
+  const root = endpoint?.replace(/\/+$/, "") ?? amazonS3Url(region, variant);
   const isVirtual = (addressing === undefined ? endpoint === undefined : addressing === "virtual") &&
     !bucket.includes(".") && !/^(\[.*\]|[\d.]+)$/.test(new URL(root).hostname);
   const base = isVirtual ? root.replace("://", `://${bucket}.`) : `${root}/${bucket}`;

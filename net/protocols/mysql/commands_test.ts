@@ -13,6 +13,14 @@ function loginOf(library: string, version: string, program: string): Login {
   );
 }
 
+Deno.test("mysqldump --events can choose the terminology, as it does for MySQL 8.2 and later", async () => {
+  await using sessions = await MysqlSessions.start();
+  const dump = sessions.connect(1);
+  await dump.run("SET @@SESSION.terminology_use_previous = BEFORE_8_2_0");
+  await dump.run("SET @@SESSION.terminology_use_previous = NONE");
+  await dump.expect("SELECT @@terminology_use_previous", "NONE");
+});
+
 Deno.test("MySQL 8's mysqldump finds no histograms, and fails instead of dumping no database", async () => {
   await using sessions = await MysqlSessions.start();
   const others = [

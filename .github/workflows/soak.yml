@@ -19,7 +19,7 @@ jobs:
     env:
       APSW: apsw
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: .ci/install /opt/tools --only "fusermount3 python3 sqlite3 strace"
@@ -37,19 +37,19 @@ jobs:
     env:
       XDG_CACHE_HOME: /var/cache
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests run earlier releases from the Git history.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 25
@@ -58,13 +58,13 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # With the record of earlier runs, unchanged code is not tested again.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: /var/cache/walraft-test-records
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: soak-
       - run: .ci/soak --minutes 300
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         if: ${{ !cancelled() }}
         with:
           path: /var/cache/walraft-test-records

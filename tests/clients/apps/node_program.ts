@@ -3,6 +3,7 @@
  * variables supply their settings.
  */
 import { fail } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { skipsTests } from "../../support/installed_program.ts";
 
@@ -23,23 +24,19 @@ export function appDirectory(name: string): string {
 
 /**
  * @param script a shell script to run in an empty directory
- * @returns the directory, which later runs reuse
+ * @returns the directory, which later runs reuse until the script changes
  */
 export async function installOnce(name: string, script: string): Promise<string> {
   const directory = appDirectory(name);
-  try {
-    await Deno.stat(`${directory}/installed`);
-    return directory;
-  } catch {
-    // The application is not installed, or its installation was interrupted.
-  }
+  const record = `${directory}/installed`;
+  if (existsSync(record) && await Deno.readTextFile(record) === script) return directory;
   await Deno.remove(directory, { recursive: true }).catch(() => {});
   await Deno.mkdir(directory, { recursive: true });
   console.error(`Installing ${name} in ${directory}; this takes a few minutes`);
   const { success } = await new Deno.Command("sh", { args: ["-ec", script], cwd: directory, stdout: "null" })
     .output();
   if (!success) fail(`${name} could not be installed`);
-  await Deno.writeTextFile(`${directory}/installed`, "");
+  await Deno.writeTextFile(record, script);
   return directory;
 }
 

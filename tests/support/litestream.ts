@@ -3,7 +3,7 @@ import { isMissing } from "./installed_program.ts";
 
 /** Pass this as a test's `ignore` option. */
 export const isLitestreamMissing: boolean = await isMissing("litestream", {
-  command: "go install github.com/benbjohnson/litestream/cmd/litestream@v0.5.18",
+  command: "go install github.com/benbjohnson/litestream/cmd/litestream@v0.5.22",
 });
 
 /**

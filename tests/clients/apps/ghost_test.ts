@@ -12,7 +12,7 @@ import { hasNode, installOnce, NodeProgram } from "./node_program.ts";
  * Ghost uses.
  */
 const INSTALL = `
-  npm pack --silent ghost@6.52.0
+  npm pack --silent ghost@6.65.0
   tar xzf ghost-*.tgz --strip-components=1
   npm install --silent --no-audit --no-fund --legacy-peer-deps --omit=dev --ignore-scripts
   rm -rf node_modules/knex-migrator/node_modules/knex`;

@@ -43,7 +43,7 @@ function executable(directory: string, scope: string, name: string): string {
 
 function workerd(compatibilityDate: string): AppRuntime {
   return {
-    packages: `workerd@1.20261211.1 esbuild@0.28.2 ${DRIZZLE_0}`,
+    packages: `workerd@1.20270101.1 esbuild@0.28.2 ${DRIZZLE_0}`,
     pages: [],
     async start(directory, port) {
       writeFiles(directory, {

@@ -58,7 +58,7 @@ const PLACEMENTS: readonly (readonly [RegExp, Placement])[] = [
   ],
   [/^(core|net)\/.*_test\.ts$/, BY_COST],
   [/^tests\/(contracts|docs|dqlite|explore|formats|mysql|node|paper|scenarios)\/.*_test\.ts$/, BY_COST],
-  [/^tests\/(guards|releases|scripts|sim|support)\/.*_test\.ts$/, BY_COST],
+  [/^tests\/(guards|pins|releases|scripts|sim|support)\/.*_test\.ts$/, BY_COST],
 ];
 
 /** These files run a second time, with two serving processes per node. A rotating run selects two of them. */

@@ -269,6 +269,8 @@ export function* statementsOf(sql: string): Generator<StatementText, undefined> 
 
 /** Returns the first token in uppercase, or "" if there is no statement. The rest of the text is not scanned. */
 export function keywordOf(sql: string): string {
+  // Each of a dump's many statements comes here several times.
+  if (sql.startsWith("INSERT ")) return "INSERT";
   const start = startOfStatement(sql);
   return start < sql.length ? sql.slice(start, tokenAt(sql, start)[1]).toUpperCase() : "";
 }

@@ -1,6 +1,7 @@
 /** Tests `export` followed by `load`, with the SQLite build that a real node runs. */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
+import { LIMITS } from "../../core/base/limits.ts";
 import { connect, type Database, type SqlValue } from "../../net/client/mod.ts";
 import { runCommand } from "../support/run_command.ts";
 import { sharedCluster } from "./shared_cluster.ts";
@@ -206,3 +207,105 @@ Deno.test("load reads back what export wrote", async (test) => {
     assert.deepEqual((await database.query(left)).rows, []);
   });
 });
+
+const ANY_ROWS = { rows: "arrays" } as const;
+
+/** Runs a test with a node, and a function that loads a script and returns what the command printed as errors. */
+function withLoad(
+  name: string,
+  body: (url: string, load: (database: string, script: string) => Promise<string>) => Promise<void>,
+): void {
+  Deno.test(name, async () => {
+    await using cluster = await sharedCluster(1);
+    const { url } = cluster.nodes[0]!;
+    const file = `${cluster.directory}/script.sql`;
+    await body(url, async (database, script) => {
+      await Deno.writeTextFile(file, script);
+      return (await runCommand("load", "--url", url, database, file)).err;
+    });
+  });
+}
+
+/** SQLite 3.53 gives each of these scripts another result. */
+const VERSION_DEPENDENT: readonly (readonly [name: string, script: string, query: string, rows: unknown])[] =
+  [
+    [
+      "an upsert",
+      `CREATE TABLE score (id INTEGER PRIMARY KEY, best INTEGER); INSERT INTO score VALUES (1, 10);
+     INSERT INTO score VALUES (1, '9') ON CONFLICT DO UPDATE SET best = max(best, excluded.best);`,
+      "SELECT best FROM score",
+      [[10]],
+    ],
+    [
+      "a cascade",
+      `CREATE TABLE parent (id TEXT PRIMARY KEY); CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE);
+     INSERT INTO parent VALUES ('1'); INSERT INTO child VALUES (1); DELETE FROM parent;`,
+      "SELECT count(*) FROM child",
+      [[0]],
+    ],
+    [
+      "an expression index in a large database",
+      `CREATE TABLE m (id INTEGER PRIMARY KEY, v TEXT); CREATE INDEX m_v ON m (coalesce(CAST(v AS REAL), 0));
+     INSERT INTO m VALUES (1, 'Inf'), (2, '3'); CREATE TABLE padding AS SELECT zeroblob(5000000) AS b;`,
+      "SELECT id FROM m WHERE coalesce(CAST(v AS REAL), 0) > 100",
+      [[1]],
+    ],
+  ];
+
+for (const [name, script, query, rows] of VERSION_DEPENDENT) {
+  withLoad(`a script with ${name} has one result in a new and in a used database`, async (url, load) => {
+    await connect(url).database("used").execute("CREATE TABLE other (a)");
+    for (const database of ["used", "new"]) {
+      const err = await load(database, script);
+      const result = await connect(url).database(database).query(query, [], ANY_ROWS);
+      assert.deepEqual([database, result.rows, err], [database, rows, ""]);
+    }
+  });
+}
+
+withLoad("load rejects a double-quoted string outside a definition", async (url, load) => {
+  await connect(url).database("used").execute("CREATE TABLE other (a)");
+  const tables = `CREATE TABLE a (id CHECK (id <> "none")); CREATE TABLE b (id, code DEFAULT "x");
+    CREATE TRIGGER copy AFTER INSERT ON a BEGIN INSERT INTO b VALUES (new.id, "y"); END;
+    INSERT INTO a VALUES (1);`;
+  for (const database of ["used", "new"]) {
+    const err = await load(database, `${tables}\nINSERT INTO b ("id", "code") SELECT "id", "code" FROM a;`);
+    assert.match(err, /script\.sql:4: no such column: "code"/, database);
+    assert.equal(await load(database, tables), "");
+    const { rows } = await connect(url).database(database).query("SELECT * FROM b", [], ANY_ROWS);
+    assert.deepEqual(rows, [[1, "y"]]);
+  }
+});
+
+withLoad("load accepts the export of a table with an index on pow()", async (url, load) => {
+  await connect(url).database("source").batch([
+    "CREATE TABLE t (x REAL)",
+    "CREATE INDEX i ON t (pow(x, 1.5))",
+    `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200)
+     INSERT INTO t SELECT i / 7.0 FROM n`,
+  ]);
+  assert.equal(await load("copy", await exported(url, "source")), "");
+  const { rows } = await connect(url).database("copy").query("PRAGMA integrity_check", [], ANY_ROWS);
+  assert.deepEqual(rows, [["ok"]]);
+});
+
+withLoad("a query has one result, whether or not its export fits in a response", async (url, load) => {
+  await load("shop", "CREATE TABLE tag (name); INSERT INTO tag VALUES ('a');");
+  const firstRow = async (rowCount: number): Promise<string | undefined> => {
+    const query = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rowCount})
+      SELECT iif(i = 1, json_array((SELECT json_group_array(name) FROM tag)), i) AS tags FROM n`;
+    return (await exported(url, "shop", "--query", query)).split("\n", 2)[1];
+  };
+  assert.equal(await firstRow(LIMITS.resultRowsMax + 1), await firstRow(2));
+});
+
+async function exported(url: string, database: string, ...options: readonly string[]): Promise<string> {
+  const file = await Deno.makeTempFile();
+  try {
+    const { code, err } = await runCommand("export", "--url", url, database, file, "--replace", ...options);
+    assert.equal(code, 0, err);
+    return await Deno.readTextFile(file);
+  } finally {
+    await Deno.remove(file);
+  }
+}

@@ -12,8 +12,8 @@ export interface Difference {
   readonly entries: readonly EntryName[];
   /** Whether the statement may fail with this message, although SQLite runs it. */
   readonly rejects?: (step: Step, message: string, statementCount: number) => boolean;
-  /** Whether this error of SQLite may go unreported, given the statements that follow. */
-  readonly ignores?: (step: Step, error: string, rest: readonly string[]) => boolean;
+  /** Whether this error of SQLite may go unreported. */
+  readonly ignores?: (step: Step, error: string) => boolean;
   /** Whether a failure may also undo these steps, the last of which failed. */
   readonly undoes?: (steps: readonly Step[]) => boolean;
   /** Whether SQLite has no equivalent for what follows this statement. */
@@ -52,13 +52,6 @@ export const DIFFERENCES: readonly Difference[] = [
     undoes: () => true,
     ignores: ({ sql }, error) => sql.startsWith("RELEASE") && error.includes("no such savepoint"),
     diverges: (_, error) => error.includes("FOREIGN KEY"),
-  },
-  // import-export.md: statements that ROLLBACK undoes may never run, so their errors go unreported.
-  {
-    entries: ["load-new"],
-    ignores: ({ isInTransaction }, _, rest) =>
-      isInTransaction &&
-      /^ROLLBACK;?$/.test(rest.find((sql) => /^(COMMIT|END|ROLLBACK;?$)/i.test(sql)) ?? ""),
   },
   // foreign-keys.md: DROP TABLE fails unless one transaction copies and replaces the table.
   {

@@ -58,13 +58,8 @@ function mismatch(kind: Failure["kind"], expected: string, actual: string): Fail
   return expected === actual ? undefined : { kind, expected, actual };
 }
 
-function mayIgnore(
-  allowed: readonly Difference[],
-  step: Step,
-  error: string,
-  rest: readonly string[],
-): boolean {
-  return allowed.some(({ ignores }) => ignores?.(step, error, rest));
+function mayIgnore(allowed: readonly Difference[], step: Step, error: string): boolean {
+  return allowed.some(({ ignores }) => ignores?.(step, error));
 }
 
 function judgeConnection(
@@ -91,7 +86,7 @@ function judgeConnection(
     }
     const expected = reference.run(step.sql);
     if (allowed.some(({ diverges }) => diverges?.(step, expected.error ?? ""))) return "undecided";
-    if (error === undefined && expected.error !== undefined && mayIgnore(allowed, step, expected.error, [])) {
+    if (error === undefined && expected.error !== undefined && mayIgnore(allowed, step, expected.error)) {
       verdict = "documented";
       continue;
     }
@@ -118,14 +113,12 @@ function trace(
   statements: readonly string[],
 ): TracedStep[] {
   const steps: TracedStep[] = [];
-  for (const [i, sql] of statements.entries()) {
+  for (const sql of statements) {
     const step = reference.step(sql);
     const { output, error } = reference.run(sql);
-    const isIgnored = error !== undefined && mayIgnore(allowed, step, error, statements.slice(i + 1));
+    const isIgnored = error !== undefined && mayIgnore(allowed, step, error);
     steps.push({ ...step, output, error, isIgnored });
     if (error !== undefined && !isIgnored) return steps;
-    // The error ended SQLite's transaction, which continues if the statement never runs.
-    if (isIgnored && sql.includes("OR ROLLBACK")) throw new NoReference();
   }
   return [...steps, { ...reference.step(""), output: [], isIgnored: false }];
 }

@@ -59,6 +59,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/cli/demo/": "build/manual_examples clients/quick_starts",
   "net/cli/deployment/": "build/containers/ cluster/kubernetes cluster/service",
   "net/cli/dev/": "cluster/dev clients/tutorial",
+  "net/cli/engine/":
+    "net/cli/export/ net/cli/load/ scripts/ cluster/export_load cluster/scripts cluster/tables",
   "net/cli/export/": "cluster/export_load cluster/postgres_export cluster/tables",
   "net/cli/files/": "cluster/stored_files",
   "net/cli/fleet/": "cluster/fleet_ clients/fleet",

@@ -158,7 +158,7 @@ export interface StatementFacts {
  */
 export type SkippedTriggers = ReadonlyMap<string, "guard" | "columns">;
 
-type Mode = "user" | "transaction" | "internal" | "vacuum";
+type Mode = "user" | "transaction" | "internal" | "vacuum" | "unrestricted";
 
 /**
  * Decides what a statement may do. The policy runs as SQLite's authorizer, so comments, quoting and unusual
@@ -244,6 +244,7 @@ export class StatementPolicy {
   }
 
   #reject(action: number, first: string, second: string, database: string): string | undefined {
+    if (this.#mode === "unrestricted") return undefined;
     if (this.#mode === "vacuum") return rejectInVacuum(action, first);
     if (this.#mode === "transaction") {
       if (action === Action.savepoint) return isReservedName(second) ? reserved(second) : undefined;
@@ -310,6 +311,11 @@ export class StatementPolicy {
   /** Runs VACUUM, which attaches a temporary database and copies every table into it. */
   inVacuum<T>(work: () => T): T {
     return this.#in("vacuum", work);
+  }
+
+  /** Records the facts of statements, but allows them all. Only a command's private file may use this mode. */
+  unrestricted<T>(work: () => T): T {
+    return this.#in("unrestricted", work);
   }
 
   #in<T>(mode: Mode, work: () => T): T {

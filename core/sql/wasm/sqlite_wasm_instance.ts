@@ -41,11 +41,13 @@ const CHECKPOINT = "PRAGMA wal_checkpoint(TRUNCATE)";
 export function sqliteWasmEngine(wasm: WebAssembly.Module): EngineModule {
   const adapter = compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS });
   const build = { wasm, adapter, collation: compileCollationKernel() };
+  const create = (host: EngineHost): WasmEngine => new WasmEngine(new SqliteWasmInstance(build, host), host);
   return {
     name: "sqlite-wasm",
     knowsDeclaredTypes: true,
     limitsExpressionDepth: true,
-    createInstance: (host) => Promise.resolve(new WasmEngine(new SqliteWasmInstance(build, host), host)),
+    createInstance: (host) => Promise.resolve(create(host)),
+    createInstanceSync: create,
   };
 }
 

@@ -3,7 +3,7 @@ import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { StatementScanner } from "../../../core/sql_text/statements.ts";
 import { quoteText, sqlLiteral } from "../../common/value_text.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
-import type { CopiedDatabase } from "./copied_database.ts";
+import type { FileSession } from "../engine/file_session.ts";
 import { dumpRows, ROW_CHARACTERS_MAX } from "./dump_rows.ts";
 
 interface SchemaEntry {
@@ -21,7 +21,7 @@ const isVirtual = (sql: string): boolean => /^CREATE\s+VIRTUAL\s+TABLE/i.test(sq
  * @param rowCharactersMax a longer row is written in parts
  */
 export function* dumpDatabase(
-  db: CopiedDatabase,
+  db: FileSession,
   patterns: readonly string[] = [],
   rowCharactersMax: number = ROW_CHARACTERS_MAX,
 ): Generator<string> {
@@ -61,7 +61,7 @@ function terminated(sql: string): string {
 }
 
 /** Dumps the query planner's statistics. `sqlite_stat4` is omitted, because most SQLite builds cannot create it. */
-function* dumpStatistics(db: CopiedDatabase, tables: readonly SchemaEntry[]): Generator<string> {
+function* dumpStatistics(db: FileSession, tables: readonly SchemaEntry[]): Generator<string> {
   if (db.all("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'").length === 0) return;
   const names = new Set(tables.map(({ name }) => name));
   const rows = db.all("SELECT tbl, idx, stat FROM sqlite_stat1").filter(([name]) => names.has(String(name)));
@@ -71,14 +71,14 @@ function* dumpStatistics(db: CopiedDatabase, tables: readonly SchemaEntry[]): Ge
 }
 
 /** Dumps the header fields that sqlite3 omits. Applications keep their schema version there. */
-function* dumpHeaderFields(db: CopiedDatabase): Generator<string> {
+function* dumpHeaderFields(db: FileSession): Generator<string> {
   for (const name of ["user_version", "application_id"]) {
     const value = db.all(`SELECT * FROM pragma_${name}`)[0]![0];
     if (value !== 0n) yield `PRAGMA ${name}=${value};\n`;
   }
 }
 
-function readSchema(db: CopiedDatabase, patterns: readonly string[]): SchemaEntry[] {
+function readSchema(db: FileSession, patterns: readonly string[]): SchemaEntry[] {
   const named = patterns.length === 0 ? "" : `AND (${patterns.map(() => "tbl_name LIKE ?").join(" OR ")})`;
   const rows = db.all(
     `SELECT type, name, sql FROM sqlite_schema WHERE sql IS NOT NULL AND ${IS_USER_OBJECT} ${named} ORDER BY rowid`,
@@ -100,7 +100,7 @@ function readSchema(db: CopiedDatabase, patterns: readonly string[]): SchemaEntr
 
 /** Dumps the AUTOINCREMENT counters, which prevent the IDs of deleted rows from being reused. */
 function* dumpSequences(
-  db: CopiedDatabase,
+  db: FileSession,
   tables: readonly SchemaEntry[],
   isWhole: boolean,
 ): Generator<string> {

@@ -4,11 +4,10 @@ import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
 import { isMissing } from "../../../tests/support/installed_program.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { rowsOf, type Sqlite } from "../load/native/native_sqlite.ts";
 import { quoteName, sqlLiteral } from "../../common/value_text.ts";
-import { buildNativeFile } from "../load/load_script.ts";
+import { buildFile } from "../load/load_script.ts";
 import { openSource } from "../backup/source.ts";
-import { CopiedDatabase } from "./copied_database.ts";
+import { FileSession } from "../engine/file_session.ts";
 import { dumpDatabase } from "./dump_database.ts";
 
 const ENCODINGS = ["UTF-8", "UTF-16le", "UTF-16be"] as const;
@@ -112,7 +111,12 @@ function scriptOf(seed: number): string[] {
 /** Reads a file's schema, rowids and values in a form that does not depend on its encoding. */
 function contentOf(path: string): unknown[] {
   using native = new DatabaseSync(path);
-  const all = (sql: string): unknown[][] => rowsOf(native as unknown as Sqlite, sql);
+  const all = (sql: string): unknown[][] => {
+    const statement = native.prepare(sql);
+    statement.setReadBigInts(true);
+    statement.setReturnArrays(true);
+    return statement.all() as unknown as unknown[][];
+  };
   const encoding = String(all("PRAGMA encoding")[0]![0]);
   const decoder = new TextDecoder(encoding, { ignoreBOM: true });
   const hexOf = (bytes: Uint8Array): string =>
@@ -151,11 +155,11 @@ async function roundTrip(
     for (const sql of ["PRAGMA synchronous = OFF", ...script]) original.exec(sql);
   }
   {
-    using copy = new CopiedDatabase(paths[0]!);
+    using copy = await FileSession.openReadOnly(paths[0]!);
     Deno.writeTextFileSync(`${base}.sql`, [...dumpDatabase(copy, [], rowCharactersMax)].join(""));
   }
   const context = capturedContext();
-  await buildNativeFile(await openSource(`${base}.sql`, context), {}, paths[1]!, context);
+  await buildFile(await openSource(`${base}.sql`, context), {}, paths[1]!, context);
   const args = ["-bail", paths[2]!, "PRAGMA synchronous = OFF", `.read '${base}.sql'`];
   equal(new TextDecoder().decode((await new Deno.Command("sqlite3", { args }).output()).stderr), "");
   return paths;
@@ -183,14 +187,17 @@ inDirectory("a dump loads to an equal database, in walraft and in sqlite3", asyn
 });
 
 inDirectory("a dump keeps a UTF-16 surrogate that has no partner", async (directory) => {
-  const script = ["PRAGMA encoding = 'UTF-16be'", "CREATE TABLE t AS SELECT CAST(x'0061d83d' AS TEXT) AS a"];
+  const script = [
+    "PRAGMA encoding = 'UTF-16be'",
+    "CREATE TABLE t AS SELECT CAST(x'0061d83d0062' AS TEXT) AS a",
+  ];
   for (const path of (await roundTrip(`${directory}/t`, script)).slice(1)) {
     using db = new DatabaseSync(path);
-    equal(db.prepare("SELECT hex(a) = hex(char(97, 0xd83d)) AS same FROM t").get()?.same, 1);
+    equal(db.prepare("SELECT hex(a) = hex(char(97, 0xd83d, 98)) AS same FROM t").get()?.same, 1);
   }
 });
 
-inDirectory("a dump fails if a row cannot be read", (directory) => {
+inDirectory("a dump fails if a row cannot be read", async (directory) => {
   const path = `${directory}/t.db`;
   {
     using db = new DatabaseSync(path);
@@ -198,8 +205,8 @@ inDirectory("a dump fails if a row cannot be read", (directory) => {
   }
   // Page 3 is the first overflow page, and begins with the number of the next one.
   Deno.writeFileSync(path, Deno.readFileSync(path).fill(0xff, 2 * 512, 2 * 512 + 4));
-  using copy = new CopiedDatabase(path);
-  throws(() => [...dumpDatabase(copy)], /only 1 of 2 rows could be read/);
+  using copy = await FileSession.openReadOnly(path);
+  throws(() => [...dumpDatabase(copy)], /Cannot dump table t: database disk image is malformed/);
 });
 
 Deno.test("sqlLiteral() gives the same text in every encoding", () => {
@@ -213,12 +220,12 @@ Deno.test("sqlLiteral() gives the same text in every encoding", () => {
   }
 });
 
-Deno.test("the dump of a whole database keeps the query planner's statistics", () => {
+Deno.test("the dump of a whole database keeps the query planner's statistics", async () => {
   const path = Deno.makeTempFileSync();
   using source = new DatabaseSync(path);
   source.exec(`CREATE TABLE "it's" (a, b UNIQUE); CREATE INDEX by_a ON "it's" (a); CREATE TABLE u AS SELECT 1;
     INSERT INTO "it's" VALUES (1, 1), (1, 2); ANALYZE; DELETE FROM u`);
-  using db = new CopiedDatabase(path);
+  using db = await FileSession.openReadOnly(path);
   using target = new DatabaseSync(":memory:");
   target.exec([...dumpDatabase(db)].join(""));
   const statistics = "SELECT * FROM sqlite_stat1 ORDER BY 1, 2";

@@ -1,21 +1,21 @@
 /** Writes a table's rows as INSERT statements that reproduce every value, whatever the database's text encoding. */
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
 import { quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
-import type { CopiedDatabase } from "./copied_database.ts";
+import type { FileSession } from "../engine/file_session.ts";
 import { dumpedReal } from "./dumped_real.ts";
 import { CHUNK_BYTES } from "./result_chunks.ts";
-import { type Rowid, storedRows, StoredText, type StoredValue } from "./stored_rows.ts";
+import { storedRows, StoredText, type StoredValue } from "./stored_rows.ts";
 
 /** The length of a row's literals. It leaves space for the column names within the statement limit of `load`. */
 export const ROW_CHARACTERS_MAX = 60 * 1024 * 1024;
 
 /** @param charactersMax a longer row is written in parts */
-export function* dumpRows(db: CopiedDatabase, table: string, charactersMax: number): Generator<string> {
+export function* dumpRows(db: FileSession, table: string, charactersMax: number): Generator<string> {
   const info = db.all("SELECT name, hidden, pk FROM pragma_table_xinfo(?) ORDER BY cid", [table]);
   const stored = info.filter(([, hidden]) => hidden === 0n).map(([name]) => quoteName(String(name)));
-  const rowid = rowidOf(db, table, info);
-  const names = rowid?.isDumped ? [rowid.name, ...stored] : stored;
-  const isAll = !rowid?.isDumped && stored.length === info.length;
+  const rowid = dumpedRowid(db, table, info);
+  const names = rowid === undefined ? stored : [rowid, ...stored];
+  const isAll = rowid === undefined && stored.length === info.length;
   const start = `INSERT INTO ${quoteName(table)}${isAll ? "" : `(${names.join(",")})`} VALUES(`;
   for (const rows of storedRows(db, table, stored, rowid)) {
     let chunk = "";
@@ -87,17 +87,17 @@ function bytesOf(value: SqlValue): Uint8Array {
 }
 
 /** Returns a name for a temporary table that hides none of the database's own. */
-function unusedName(db: CopiedDatabase): string {
+function unusedName(db: FileSession): string {
   let name = "dump_parts";
   while (db.all("SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE", [name]).length > 0) name += "_";
   return name;
 }
 
 /**
- * Returns undefined if no name refers to a rowid. The dump includes rowids if the rows would otherwise be renumbered on
+ * Returns a name for the rowid if the dump must include it. That is so if the rows would otherwise be renumbered on
  * load, because full-text tables refer to rows by rowid.
  */
-function rowidOf(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]): Rowid | undefined {
+function dumpedRowid(db: FileSession, table: string, info: readonly SqlRowArray[]): string | undefined {
   const [row] = db.all("SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?", [table]);
   const taken = new Set(info.map(([name]) => String(name).toLowerCase()));
   const name = ["rowid", "_rowid_", "oid"].find((name) => !taken.has(name));
@@ -105,8 +105,8 @@ function rowidOf(db: CopiedDatabase, table: string, info: readonly SqlRowArray[]
   // A primary key without an index is the rowid itself.
   const isAlias = info.some(([, , position]) => position !== 0n) &&
     db.all("SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'", [table]).length === 0;
-  if (isAlias) return { name, isDumped: false };
+  if (isAlias) return undefined;
   const [counts] = db.all(`SELECT count(*), max(${name}), min(${name}) FROM ${quoteName(table)}`);
   const isDense = counts?.[0] === 0n || (counts?.[0] === counts?.[1] && counts?.[2] === 1n);
-  return { name, isDumped: !isDense };
+  return isDense ? undefined : name;
 }

@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { CopiedDatabase } from "./copied_database.ts";
+import { FileSession } from "../engine/file_session.ts";
 import { dumpRows } from "./dump_rows.ts";
 import { dumpedReal } from "./dumped_real.ts";
 
@@ -30,7 +30,7 @@ function valueOf(random: SeededRandom): string {
   return random.pick([random.pick(SCALARS), String(random.integer(-1e6, 1e6) / 7), bytes, text]);
 }
 
-Deno.test("dumped rows keep their values and rowids, wherever the first long value or unusual text is", () => {
+Deno.test("dumped rows keep their values and rowids, including long values and unusual text", async () => {
   const path = Deno.makeTempFileSync();
   using _removal = { [Symbol.dispose]: () => Deno.removeSync(path) };
   const random = new SeededRandom(1);
@@ -49,7 +49,7 @@ Deno.test("dumped rows keep their values and rowids, wherever the first long val
     if (round % 3 === 0) {
       original.exec("INSERT INTO t (rowid) VALUES (-9223372036854775808), (9223372036854775807)");
     }
-    using copy = new CopiedDatabase(path);
+    using copy = await FileSession.openReadOnly(path);
     using loaded = new DatabaseSync(":memory:");
     loaded.exec(`${definition}; ${[...dumpRows(copy, "t", 10_000)].join("")}`);
     deepStrictEqual(rowsOf(loaded), rowsOf(original));

@@ -3,7 +3,6 @@ import { runCommand } from "../../../tests/support/run_command.ts";
 import { clusterResponse, ScriptedNode } from "../../../tests/support/scripted_node.ts";
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { connect } from "../../client/mod.ts";
-import { CopiedDatabase } from "./copied_database.ts";
 
 Deno.test("export overwrites only regular files, and only with --replace", async () => {
   await using node = new SqliteNode();
@@ -103,36 +102,3 @@ async function withFile<T>(use: (file: string) => Promise<T>): Promise<T> {
     await Deno.remove(directory, { recursive: true });
   }
 }
-
-Deno.test("a query on a local copy preserves NUL in text, the row order and the column names", () => {
-  using copy = new CopiedDatabase(":memory:");
-  const { columns, rows } = copy.exactQuery(
-    `WITH t(a) AS (VALUES (CAST(x'610062' AS TEXT)), (char(1) || '"x"'), (x'00'), (2), (3.0), (NULL))
-     SELECT a, a, json_array(1) FROM t ORDER BY a DESC -- comment
-     ; -- another`,
-  );
-  deepEqual(columns, ["a", "a", "json_array(1)"]);
-  const values = [new Uint8Array(1), "a\0b", '\x01"x"', 3, 2n, null];
-  deepEqual([...rows].flat(), values.map((value) => [value, value, "[1]"]));
-  deepEqual([...copy.exactQuery("PRAGMA user_version").rows], [[[0n]]]);
-});
-
-Deno.test("a query on a local copy returns large rows one at a time", () => {
-  using copy = new CopiedDatabase(":memory:");
-  const { rows } = copy.exactQuery("SELECT zeroblob(100000) FROM json_each('[1, 2, 3]')");
-  deepEqual(Array.from(rows, ({ length }) => length), [1, 1, 1]);
-});
-
-Deno.test("a compound query on a local copy keeps the type of each value", () => {
-  using copy = new CopiedDatabase(":memory:");
-  copy.all("CREATE TEMP TABLE t AS SELECT CAST(1.5 AS REAL) AS a");
-  const { rows } = copy.exactQuery(
-    `SELECT a, char(97, 0, 98) FROM t UNION ALL SELECT 9007199254740993, 'c' ORDER BY a DESC`,
-  );
-  deepEqual([...rows].flat(), [[9007199254740993n, "c"], [1.5, "a\0b"]]);
-});
-
-Deno.test("a query on a local copy may end in an unterminated comment", () => {
-  using copy = new CopiedDatabase(":memory:");
-  deepEqual([...copy.exactQuery("SELECT 1 /* comment").rows], [[[1n]]]);
-});

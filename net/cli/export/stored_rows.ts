@@ -1,9 +1,9 @@
-/** Reads a table's exact values. The driver alone would truncate text at NUL, and replace invalid characters. */
+/** Reads a table's exact values, including text that no JavaScript string can hold. */
 import { Buffer, isUtf8 } from "node:buffer";
-import type { StatementSync } from "node:sqlite";
-import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
+import type { SqlValue } from "../../client/mod.ts";
 import { quoteName } from "../../common/value_text.ts";
-import type { CopiedDatabase } from "./copied_database.ts";
+import type { FileSession } from "../engine/file_session.ts";
+import { decodeText } from "../engine/row_collector.ts";
 
 /** Text that may be invalid, or too long for a string. */
 export class StoredText {
@@ -22,113 +22,62 @@ export class StoredText {
 export type StoredValue = SqlValue | StoredText;
 
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
-/** A GLOB pattern for text with a character outside ASCII. */
-const NON_ASCII = "'*[^' || char(1) || '-' || char(127) || ']*'";
 /** Longer text is always read as bytes. */
 const STRING_BYTES_MAX = 1024 * 1024;
 
-/** These limit a page of `ordinaryRows` to about 32 MiB. */
-const PAGE_VALUES = 1_024;
-const PAGED_BYTES_MAX = 32 * 1024;
-
-export interface Rowid {
-  readonly name: string;
-  /** Whether each row is to begin with its rowid. */
-  readonly isDumped: boolean;
-}
-
 /**
- * Yields the rows in storage order, in chunks. Throws if not all of them can be read.
+ * Yields the rows in storage order, in chunks.
  *
  * @param columns quoted names
- * @param rowid undefined if the table has no rowid, or no name for it
+ * @param rowid the name of the rowid, if each row is to begin with it
  */
 export function* storedRows(
-  db: CopiedDatabase,
+  db: FileSession,
   table: string,
   columns: readonly string[],
-  rowid: Rowid | undefined,
+  rowid: string | undefined,
 ): Generator<StoredValue[][]> {
-  // A table can be as wide as a result, so a random prefix, not another column, distinguishes text from blobs.
-  const mark = `'${crypto.randomUUID()}'`;
-  const [prefix, encoding] = db.all(
-    `SELECT CAST(${mark} AS BLOB), encoding FROM pragma_encoding`,
-  )[0] as unknown as [Uint8Array, string];
-  const restore = (value: SqlValue): StoredValue =>
-    value instanceof Uint8Array && prefix.every((byte, at) => value[at] === byte)
-      ? new StoredText(toUtf8(value.subarray(prefix.length), encoding))
-      : value;
-  let count = encoding === "UTF-8" && rowid !== undefined
-    ? yield* ordinaryRows(db, table, columns, rowid)
-    : 0;
-  const select = (list: string): Iterable<readonly SqlRowArray[]> =>
-    db.query(`SELECT ${list} FROM ${quoteName(table)} NOT INDEXED LIMIT -1 OFFSET ${count}`).rows;
-  // Searching for non-ASCII text is slow, so it starts only after the driver may have replaced a character.
-  for (const isCareful of encoding === "UTF-8" ? [false, true] : [true]) {
-    const results = columns.map((name) =>
-      `iif(typeof(${name}) = 'text' AND (octet_length(${name}) > ${STRING_BYTES_MAX} OR ` +
-      `instr(CAST(${name} AS BLOB), x'00')${isCareful ? ` OR ${name} GLOB ${NON_ASCII}` : ""}), ` +
-      `CAST(${mark} || ${name} AS BLOB), ${name})`
-    );
-    const rowids = rowid?.isDumped ? Iterator.from(select(rowid.name)).flatMap((rows) => rows) : undefined;
-    let isDone = true;
-    for (const rows of select(results.join(", "))) {
-      isDone = isCareful || !rows.some((row) => row.some(hasReplacement));
-      if (!isDone) break;
-      count += rows.length;
-      yield rows.map((row) =>
-        rowids === undefined ? row.map(restore) : [rowids.next().value![0]!, ...row.map(restore)]
-      );
-    }
-    if (isDone) break;
+  const select = (list: readonly string[]): Generator<StoredValue[][]> =>
+    db.queryWith(
+      readText,
+      `Cannot dump table ${table}`,
+      `SELECT ${list} FROM ${quoteName(table)} NOT INDEXED`,
+    ).rows;
+  const encoding = String(db.all("PRAGMA encoding")[0]![0]);
+  // A table can be as wide as a result, so its rowids need their own query.
+  const rowids = rowid === undefined ? undefined : select([rowid]).flatMap((rows) => rows);
+  for (const rows of encoding === "UTF-8" ? select(columns) : fromUtf16(select, columns, encoding)) {
+    yield rowids === undefined ? rows : rows.map((row) => [...rowids.next().value!, ...row]);
   }
-  // Deno's driver ends an iteration without an error if the query fails on a row.
-  const total = Number(db.all(`SELECT count(*) FROM ${quoteName(table)}`)[0]?.[0]);
-  if (count === total) return;
-  throw new Error(
-    `Cannot dump table ${table}: only ${count} of ${total} rows could be read; copy the database with walraft backup`,
-  );
 }
 
-/**
- * Yields the rows up to the first page with a long value or with text that the driver would change, and returns their
- * number. The driver takes half the time for a whole result that it takes for an iteration.
- */
-function* ordinaryRows(
-  db: CopiedDatabase,
-  table: string,
+function readText(bytes: Buffer, start: number, end: number): string | StoredText {
+  const text = end - start > STRING_BYTES_MAX ? undefined : decodeText(bytes, start, end);
+  if (text !== undefined && !text.includes("\ufffd")) return text;
+  return new StoredText(new Uint8Array(bytes.subarray(start, end)));
+}
+
+/** Reads text as blobs with a random prefix, because SQLite's conversion merges a lone surrogate with the next character. */
+function* fromUtf16(
+  select: (list: readonly string[]) => Iterable<StoredValue[][]>,
   columns: readonly string[],
-  rowid: Rowid,
-): Generator<StoredValue[][], number> {
-  const results = columns.map((name) =>
-    `iif(CASE typeof(${name}) WHEN 'blob' THEN length(${name}) > ${PAGED_BYTES_MAX} WHEN 'text' THEN ` +
-    `octet_length(${name}) > ${PAGED_BYTES_MAX} OR instr(CAST(${name} AS BLOB), x'00') END, char(65533), ${name})`
+  encoding: string,
+): Generator<StoredValue[][]> {
+  const mark = crypto.randomUUID();
+  const ordered = (units: Buffer): Buffer => encoding === "UTF-16be" ? units.swap16() : units;
+  const prefix = ordered(Buffer.from(mark, "utf16le"));
+  const restore = (value: StoredValue): StoredValue =>
+    value instanceof Uint8Array && prefix.every((byte, at) => value[at] === byte)
+      ? new StoredText(toUtf8(ordered(Buffer.from(value.subarray(prefix.length))).toString("utf16le")))
+      : value;
+  const marked = columns.map((name) =>
+    `iif(typeof(${name}) = 'text', CAST('${mark}' || ${name} AS BLOB), ${name})`
   );
-  const sql = `SELECT ${[rowid.name, ...results]} FROM ${quoteName(table)} NOT INDEXED ` +
-    `WHERE ${rowid.name} >= ? ORDER BY ${rowid.name} LIMIT ${Math.ceil(PAGE_VALUES / columns.length)}`;
-  let statement: StatementSync | undefined;
-  for (let [count, from] = [0, -(2n ** 63n)];;) {
-    let rows: SqlValue[][];
-    try {
-      rows = (statement ??= db.prepare(sql)).all(from) as unknown as SqlValue[][];
-    } catch {
-      // The result is too wide, `from` exceeds 64 bits, or the table is corrupt, which the caller reports.
-      return count;
-    }
-    if (rows.length === 0 || rows.some((row) => row.some(hasReplacement))) return count;
-    from = rows.at(-1)![0] as bigint + 1n;
-    count += rows.length;
-    yield rowid.isDumped ? rows : rows.map((row) => row.slice(1));
-  }
+  for (const rows of select(marked)) yield rows.map((row) => row.map(restore));
 }
-
-const hasReplacement = (value: SqlValue): boolean => typeof value === "string" && value.includes("\ufffd");
 
 /** A surrogate without its partner becomes three bytes, as in SQLite's `char()`. */
-function toUtf8(bytes: Uint8Array, encoding: string): Uint8Array {
-  if (encoding === "UTF-8") return bytes;
-  const units = Buffer.from(bytes);
-  const text = (encoding === "UTF-16be" ? units.swap16() : units).toString("utf16le");
+function toUtf8(text: string): Uint8Array {
   if (text.isWellFormed()) return Buffer.from(text);
   return Buffer.concat(
     text.split(/(\p{Cs})/u).map((part, at) => {

@@ -12,11 +12,11 @@ import { type CommandContext, EXIT } from "../command.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { visible } from "../../common/visible_text.ts";
-import { withCopy } from "./copied_database.ts";
 import { dumpDatabase } from "./dump_database.ts";
 import type { ExportOptions as OwnOptions } from "./export.ts";
 import { type ChunkedResult, readResult } from "./result_chunks.ts";
 import { Spool } from "./spool.ts";
+import { withCopy } from "./with_copy.ts";
 
 type ExportOptions = OwnOptions & Pick<ConnectionOptions, "timeoutMs">;
 
@@ -83,7 +83,7 @@ async function writeExport(
   const copying = { level, timeoutMs, signal, onBytes: (bytes: number) => bar.update(bytes), ...pointInTime };
   return await withCopy(database, copying, async (copy) => {
     bar.end();
-    const text = sql === undefined ? dumpDatabase(copy) : toText(copy.exactQuery(sql), options);
+    const text = sql === undefined ? dumpDatabase(copy) : toText(copy.query(sql), options);
     return await saveText(file, untilAborted(text, signal), replace, output);
   });
 }

@@ -11,7 +11,7 @@ import {
 import { isWalraftError, type SqlRowArray } from "../../client/mod.ts";
 import type { StateOptions } from "../backup/file_options.ts";
 import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
-import { withCopy } from "../export/copied_database.ts";
+import { withCopy } from "../export/with_copy.ts";
 import { MOUNT_MARK } from "../../../core/sql_text/statement_options.ts";
 
 export interface SourceOptions extends StateOptions, Pick<ConnectionOptions, "timeoutMs"> {
@@ -84,7 +84,7 @@ export async function readStoredFiles(
     if (hasBegun || !isWalraftError(error) || !codes.includes(error.code)) throw error;
     await withCopy(database, call, (copy) =>
       read(async function* (sql) {
-        for (const rows of copy.exactQuery(sql).rows) {
+        for (const rows of copy.query(sql).rows) {
           // Let the signal handler run.
           await new Promise((resolve) => setTimeout(resolve));
           signal.throwIfAborted();

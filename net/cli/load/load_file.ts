@@ -5,7 +5,7 @@ import type { ClientContext, ConnectionOptions } from "../connection/client_comm
 import type { LoadOptions as OwnOptions } from "./load.ts";
 import { type Keeping, replaceDatabase } from "../backup/kept_copy.ts";
 import { stateOfFile } from "../backup/state_marker.ts";
-import { buildNativeFile, type ScriptOutcome, sendScript } from "./load_script.ts";
+import { buildFile, type ScriptOutcome, sendScript } from "./load_script.ts";
 import { otherFormat } from "../backup/other_formats.ts";
 import { shellQuote } from "../backup/shell_word.ts";
 import { openSource, type Source } from "../backup/source.ts";
@@ -14,7 +14,7 @@ import { isSqliteFile } from "../backup/sqlite_file.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { checkSource, checkStillEmpty, findContent, upload, type Uploaded } from "../backup/upload.ts";
 import { warnOfUnusableObjects } from "../backup/unusable_objects.ts";
-import { PrivateDatabase } from "./scripts/private_database.ts";
+import { FileWriter } from "../engine/file_writer.ts";
 import { isTableFile, loadTable, type RowWriter } from "./tables/load_table.ts";
 
 type LoadOptions = OwnOptions & ConnectionOptions;
@@ -101,7 +101,7 @@ async function writeRowsThroughFile(
       await importOptions.beforeEnd?.();
       return await Deno.rename(draftPath, path);
     }
-    using db = new PrivateDatabase(path);
+    using db = new FileWriter(path);
     const batch = (statements: readonly SqlStatement[]) => {
       for (const statement of statements) db.run(statement);
       return Promise.resolve({ index: 0 });
@@ -140,7 +140,7 @@ async function loadThroughFile(
 ): Promise<string> {
   let statements = 0;
   const { summary } = await uploadLocalFile(options, context, async (path) => {
-    const outcome = await buildNativeFile(source, options.read ?? {}, path, context);
+    const outcome = await buildFile(source, options.read ?? {}, path, context);
     await source.checkUnchanged();
     statements = outcome.statements;
     if (!await isFailedDump(outcome, path, context)) return;
@@ -182,7 +182,7 @@ async function uploadLocalFile(
       look,
     );
     if (bytes === undefined && orderSql !== undefined) {
-      using db = new PrivateDatabase(path);
+      using db = new FileWriter(path);
       db.run({ sql: orderSql });
       db.finish();
     }

@@ -7,9 +7,8 @@ import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { LoadOptions } from "./load.ts";
 import { rereadable, type Source } from "../backup/source.ts";
 import { adviceForError } from "./scripts/script_origin.ts";
-import { PrivateDatabase } from "./scripts/private_database.ts";
-import { CommittedEarly } from "./scripts/private_transactions.ts";
-import { endsInTransaction, findRolledBack } from "./scripts/rolled_back.ts";
+import { FileWriter } from "../engine/file_writer.ts";
+import { endsInTransaction } from "./scripts/ends_in_transaction.ts";
 import { checkScript } from "./scripts/decode_script.ts";
 import { ScriptReader } from "./scripts/read_script.ts";
 import { SCRIPT_RULES } from "../../client/scripts/script_rules.ts";
@@ -37,7 +36,7 @@ async function eachStatement(
         await onStatement(statement);
       } catch (cause) {
         const isRemote = isWalraftError(cause) && cause.code !== "invalid_argument";
-        if (isRemote || cause instanceof ScriptFailure || cause instanceof CommittedEarly) throw cause;
+        if (isRemote || cause instanceof ScriptFailure) throw cause;
         throw script.failure(statement, messageOf(cause), cause);
       }
       count++;
@@ -62,44 +61,23 @@ export interface ScriptOutcome {
   readonly finalRollback: "dump" | "other" | undefined;
 }
 
-/**
- * Runs a script in a new SQLite file. If the script rolls back changes that
- * had to be committed early, it runs a second time without the statements that it rolls back.
- */
-export async function buildNativeFile(
-  source: Source,
+/** Runs a script in a new SQLite file. */
+export async function buildFile(
+  script: Source,
   option: EncodingOption,
   path: string,
   context: CommandContext,
 ): Promise<ScriptOutcome> {
-  const open = (): PrivateDatabase => new PrivateDatabase(path);
-  using script = await rereadable(source);
-  try {
-    return await runScript(script, option, open, context, () => false);
-  } catch (error) {
-    if (!(error instanceof CommittedEarly)) throw error;
-  }
-  await Deno.remove(path);
-  const statements = new ScriptReader(script.name, script.open(() => {}), option).statements();
-  return await runScript(script, option, open, context, await findRolledBack(statements, context.signal));
-}
-
-async function runScript(
-  script: Source,
-  option: EncodingOption,
-  open: () => PrivateDatabase,
-  context: CommandContext,
-  isSkipped: (statement: StatementText) => boolean,
-): Promise<ScriptOutcome> {
   using bar = new ProgressBar(context.output, "running", script.bytes);
-  using db = open();
+  using db = new FileWriter(path);
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)), option);
   let last: StatementText | undefined;
   let isDump = false;
   const statements = await eachStatement(reader, context.signal, (statement) => {
     if (statement.keyword === "BEGIN") isDump = last?.text.startsWith(DUMP_START) === true;
     last = statement;
-    return isSkipped(statement) ? undefined : db.runAny({ sql: statement.text }, statement.keyword);
+    const run = (): void => db.run({ sql: statement.text }, statement.keyword);
+    return statement.keyword === "CALL" ? db.prepareCall(statement.text).then(run) : run();
   });
   try {
     const warnings = db.finish();

@@ -1,7 +1,7 @@
 import { deepEqual, rejects } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { capturedContext } from "../../../tests/support/captured_context.ts";
-import { buildNativeFile } from "./load_script.ts";
+import { buildFile } from "./load_script.ts";
 import { openSource } from "../backup/source.ts";
 
 /** Loads a script, and returns the values in the table `book`. */
@@ -15,7 +15,7 @@ async function loaded(
     const input = { ...context.input, bytes: () => new Blob([script]).stream() };
     await Deno.writeTextFile(`${directory}/a.sql`, script);
     const source = await openSource(from === "pipe" ? "-" : `${directory}/a.sql`, { ...context, input });
-    await buildNativeFile(source, {}, `${directory}/a.db`, context);
+    await buildFile(source, {}, `${directory}/a.db`, context);
     using db = new DatabaseSync(`${directory}/a.db`);
     return db.prepare("SELECT author FROM book").all().map(({ author }) => author);
   } finally {
@@ -57,7 +57,7 @@ Deno.test("a script can roll back a transaction in which foreign keys were switc
   }
 });
 
-Deno.test("a script that is rerun keeps its settings and reports later errors", async () => {
+Deno.test("a script keeps its settings after a rollback, and reports later errors", async () => {
   const script = `${TABLES} BEGIN; ${add(3)} DROP TABLE author; PRAGMA case_sensitive_like = ON; ROLLBACK;\n`;
   deepEqual(await loaded(script + add("'a' LIKE 'A'")), [0]);
   await rejects(loaded(`${script} ROLLBACK TO s`), /a\.sql:3: no such savepoint/);

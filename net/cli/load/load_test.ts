@@ -490,7 +490,7 @@ Deno.test("load rejects scripts that access other files or are truncated", async
     // The message omits the statement, which may be megabytes long.
     await assert.rejects(
       load("page.sql", "# A page,\nnot SQL;"),
-      /page\.sql:1: unrecognized token: "#" at offset 0$/,
+      /page\.sql:1: unrecognized token: "#"$/,
     );
     await assert.rejects(load("attach.sql", "ATTACH 'x.db' AS x;"), /attach\.sql:1: ATTACH cannot be loaded/);
     await assert.rejects(load("open.sql", "SELECT 'x"), /it ends inside an unclosed string/);

@@ -3,7 +3,7 @@ import { standardStreamOf } from "../../common/special_files.ts";
 import { saveDatabase, targetName } from "../backup/save_database.ts";
 import { openStream } from "../backup/file_stream.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
-import { withCopy } from "../export/copied_database.ts";
+import { withCopy } from "../export/with_copy.ts";
 import { dumpDatabase } from "../export/dump_database.ts";
 import { type DotCommands, required } from "./dot_command.ts";
 import { importFile } from "./import_command.ts";

@@ -11,7 +11,7 @@ import { invalidArgument } from "../../client/walraft_error.ts";
 import { openStream } from "../backup/file_stream.ts";
 import { explainUnknownOutcome } from "../backup/unknown_outcome.ts";
 import { checkStillEmpty, findContent } from "../backup/upload.ts";
-import { PrivateDatabase } from "../load/scripts/private_database.ts";
+import { FileWriter } from "../engine/file_writer.ts";
 
 /** Returns undefined if the database has tables. */
 export async function openLarge(
@@ -29,7 +29,7 @@ class LargeTransaction implements OpenTransaction {
   readonly #name: string;
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-shell-" });
   readonly #path = `${this.#directory}/transaction.db`;
-  readonly #db = new PrivateDatabase(this.#path);
+  readonly #db = new FileWriter(this.#path);
   /** Undefined before the first statement. */
   #foreignKeys: "on" | "off" | undefined;
 

@@ -122,7 +122,7 @@ function replaceCalls(sql: string, replace: (name: string, call: string) => stri
   return rewritten + sql.slice(from);
 }
 
-export function countsChanges(statement: SqlStatement): boolean {
+function countsChanges(statement: SqlStatement): boolean {
   const keyword = keywordOf(statement.sql);
   return WRITES.has(keyword) || (keyword === "WITH" && toScriptStatement(statement).kind === "write");
 }

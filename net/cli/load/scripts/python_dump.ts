@@ -4,7 +4,7 @@
  */
 import { quoteName, quoteText } from "../../../common/value_text.ts";
 import { nameAt, textAt } from "./sql_names.ts";
-import { ENTRY, SHADOW, shadowsOf } from "./virtual_tables.ts";
+import { ENTRY, SHADOW, shadowsOf } from "./shadow_tables.ts";
 import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";
 
 const CREATES_TABLE = /^CREATE TABLE (?=['"])/;

@@ -6,32 +6,13 @@ import { foldCase } from "../../../../core/sql_text/sql_tokens.ts";
 import type { SqlStatement } from "../../../client/mod.ts";
 import { keywordOf, type StatementText } from "../../../../core/sql_text/statements.ts";
 import { type ScriptStatement, toScriptStatement } from "../../../client/scripts/script_statement.ts";
-import { createdTable, isInternalTable, isVacuum } from "./skipped_statements.ts";
+import { createdTable, FILE_SETTINGS, isInternalTable, isVacuum } from "./skipped_statements.ts";
 import { divideStatement, PART_BYTES_MAX } from "../../../client/scripts/divide_statement.ts";
 import { PythonDump } from "./python_dump.ts";
 import { textAt } from "./sql_names.ts";
-import { shadowsOf, VirtualTables } from "./virtual_tables.ts";
+import { shadowsOf } from "./shadow_tables.ts";
+import { VirtualTables } from "./virtual_tables.ts";
 import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";
-
-/** Storage and connection PRAGMAs. The cluster controls these settings, so they are skipped. */
-const FILE_SETTINGS: ReadonlySet<string> = new Set([
-  "auto_vacuum",
-  "busy_timeout",
-  "cache_size",
-  "cache_spill",
-  "encoding",
-  "journal_mode",
-  "journal_size_limit",
-  "locking_mode",
-  "mmap_size",
-  "page_size",
-  "secure_delete",
-  "synchronous",
-  "temp_store",
-  "threads",
-  "wal_autocheckpoint",
-  "wal_checkpoint",
-]);
 
 const SEQUENCE = String.raw`["'\`[]?sqlite_sequence["'\`\]]?`;
 const EMPTIES_SEQUENCE = new RegExp(String.raw`^DELETE\s+FROM\s+${SEQUENCE}$`, "i");

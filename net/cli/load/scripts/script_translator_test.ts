@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { statementsOf } from "../../../../core/sql_text/statements.ts";
-import { PrivateDatabase } from "./private_database.ts";
+import { FileWriter } from "../../engine/file_writer.ts";
 import { ScriptTranslator } from "./script_translator.ts";
 import { DatabaseSync } from "node:sqlite";
 import { quoteText } from "../../../common/value_text.ts";
@@ -49,10 +49,10 @@ Deno.test("ScriptTranslator drops the sqlite_sequence rowids from .dump --preser
   );
 });
 
-Deno.test("PrivateDatabase accepts the output of .schema", () => {
+Deno.test("FileWriter accepts the output of .schema", () => {
   const directory = Deno.makeTempDirSync();
   try {
-    using db = new PrivateDatabase(`${directory}/new.db`);
+    using db = new FileWriter(`${directory}/new.db`);
     db.run({ sql: "CREATE TABLE sqlite_sequence(name,seq)" });
     db.run({ sql: "CREATE TABLE sqlite_stat1(tbl,idx,stat)" });
     db.run({ sql: "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT)" });

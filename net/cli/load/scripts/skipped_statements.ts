@@ -1,6 +1,26 @@
 /** Recognizes the statements of dumps that are skipped. Each must be complete, or it could hide another statement. */
 import { TokenReader } from "../../../../core/sql_text/token_reader.ts";
 
+/** Storage and connection PRAGMAs. The cluster controls these settings, so they are skipped. */
+export const FILE_SETTINGS: ReadonlySet<string> = new Set([
+  "auto_vacuum",
+  "busy_timeout",
+  "cache_size",
+  "cache_spill",
+  "encoding",
+  "journal_mode",
+  "journal_size_limit",
+  "locking_mode",
+  "mmap_size",
+  "page_size",
+  "secure_delete",
+  "synchronous",
+  "temp_store",
+  "threads",
+  "wal_autocheckpoint",
+  "wal_checkpoint",
+]);
+
 export function isVacuum(sql: string): boolean {
   const reader = new TokenReader(sql);
   if (!reader.take("vacuum")) return false;

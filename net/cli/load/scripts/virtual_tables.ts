@@ -1,38 +1,12 @@
-import { DatabaseSync, type SQLOutputValue } from "node:sqlite";
-import type { SqlParameter, SqlStatement } from "../../../client/mod.ts";
+import type { SqlParameter, SqlStatement, SqlValue } from "../../../client/mod.ts";
 import { quoteName } from "../../../common/value_text.ts";
+import { FileWriter } from "../../engine/file_writer.ts";
+import { ENTRY, SHADOW, shadowsOf, type VirtualTable } from "./shadow_tables.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";
 import { tokensOf } from "../../../../core/sql_text/sql_tokens.ts";
 
-/**
- * Matches an INSERT into the schema table. sqlite3's `.dump` uses such an INSERT instead of CREATE VIRTUAL
- * TABLE.
- */
-export const ENTRY = /^INSERT\s+INTO\s+sqlite_(?:schema|master)\s*\([^)]*\)\s*VALUES\s*\(\s*'table'\s*,\s*/i;
-/** Matches a name that may belong to a shadow table, and captures the name of its virtual table. */
-export const SHADOW = /^(.+)_[a-z]+$/s;
 const TARGET = /^(?:INSERT\s+INTO|CREATE\s+TABLE(?:\s+IF\s+NOT\s+EXISTS)?)\s+/i;
-
-interface VirtualTable {
-  readonly name: string;
-  readonly sql: string;
-}
-
-/**
- * Returns the shadow tables of the virtual table that `sql` defines. A name alone does not identify one. For example,
- * if `docs` is a full-text table with external content, `docs_node` and `docs_content` are ordinary tables.
- */
-export function shadowsOf({ name, sql }: VirtualTable): readonly string[] {
-  const { module = "", options } = virtualTableOf(sql) ?? {};
-  const suffixes = module.startsWith("rtree") ? ["node", "parent", "rowid"] : [];
-  if (module === "fts5") {
-    suffixes.push("data", "idx", "config");
-    if (options!.get("columnsize") !== "0") suffixes.push("docsize");
-    if (!options!.has("content") || options!.get("contentless_unindexed") === "1") suffixes.push("content");
-  }
-  return suffixes.map((suffix) => `${name}_${suffix}`);
-}
 
 /**
  * Loads a dump's virtual tables into a database that already has tables. A dump contains the raw shadow
@@ -42,18 +16,10 @@ export function shadowsOf({ name, sql }: VirtualTable): readonly string[] {
 export class VirtualTables implements Disposable {
   readonly #tables = new Map<string, VirtualTable>();
   readonly #directory = Deno.makeTempDirSync({ prefix: "walraft-load-" });
-  #db: DatabaseSync;
+  readonly #db = new FileWriter(`${this.#directory}/tables.db`);
 
   constructor() {
-    this.#db = this.#open();
-    this.#db.exec(
-      "PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA writable_schema = ON; BEGIN",
-    );
-  }
-
-  #open(): DatabaseSync {
-    const options = { defensive: false, enableForeignKeyConstraints: false };
-    return new DatabaseSync(`${this.#directory}/tables.db`, options);
+    this.#db.run({ sql: "PRAGMA writable_schema = ON" });
   }
 
   /**
@@ -75,23 +41,20 @@ export class VirtualTables implements Disposable {
         );
       }
       this.#tables.set(name, { name, sql: create });
-      this.#db.exec(sql);
+      this.#db.run({ sql });
       return [{ sql: create }];
     }
     const target = nameAt(sql, TARGET.exec(sql)?.[0].length) ?? "";
     const owner = this.#tables.get(SHADOW.exec(target)?.[1] ?? "");
     if (owner === undefined || !shadowsOf(owner).includes(target)) return undefined;
-    this.#db.exec(sql);
+    this.#db.run({ sql });
     return [];
   }
 
   /** Yields the statements that fill the virtual tables. Call it after everything else has been loaded. */
   *rows(): Generator<SqlStatement> {
-    this.#db.exec("COMMIT; PRAGMA writable_schema = OFF");
-    this.#db.close();
-    // Reopen the database, because only a new connection sees tables that were inserted directly into the
-    // schema table.
-    this.#db = this.#open();
+    // SQLite sees tables that were inserted into the schema table only after it reloads the schema.
+    this.#db.run({ sql: "PRAGMA writable_schema = RESET" });
     for (const { name, sql } of this.#tables.values()) {
       // A table such as fts5vocab computes its rows.
       if (shadowsOf({ name, sql }).length === 0) continue;
@@ -104,37 +67,36 @@ export class VirtualTables implements Disposable {
         yield { sql: `INSERT INTO ${table}(${table}) VALUES ('rebuild')` };
         continue;
       }
-      const columns = this.#db.prepare("SELECT name FROM pragma_table_info(?)").all(name)
-        .map((column) => quoteName(String(column.name)));
+      const columns = this.#db.file.all("SELECT name FROM pragma_table_info(?)", [name])
+        .map(([column]) => quoteName(String(column)));
       if (isSearch) columns.unshift("rowid");
       const insert = `INSERT INTO ${table}(${columns}) VALUES (${columns.map(() => "?")})`;
-      const select = this.#db.prepare(`SELECT ${columns} FROM ${table}`);
-      select.setReadBigInts(true);
-      for (const row of select.iterate()) yield { sql: insert, params: Object.values(row).map(toParameter) };
+      yield* this.#copies(`SELECT ${columns} FROM ${table}`, insert);
     }
     this.#tables.clear();
   }
 
-  /** Yields the statements that restore the persistent options of an FTS5 table, such as its ranking function. */
-  *#options(name: string): Generator<SqlStatement> {
+  /** Returns the statements that restore the persistent options of an FTS5 table, such as its ranking function. */
+  #options(name: string): Iterable<SqlStatement> {
     const table = quoteName(name);
-    const select = this.#db.prepare(`SELECT k, v FROM ${quoteName(`${name}_config`)} WHERE k <> 'version'`);
-    select.setReadBigInts(true);
-    for (const row of select.iterate()) {
-      yield {
-        sql: `INSERT INTO ${table}(${table}, rank) VALUES (?, ?)`,
-        params: Object.values(row).map(toParameter),
-      };
+    const select = `SELECT k, v FROM ${quoteName(`${name}_config`)} WHERE k <> 'version'`;
+    return this.#copies(select, `INSERT INTO ${table}(${table}, rank) VALUES (?, ?)`);
+  }
+
+  /** Yields `insert` with each row of `select` as its parameters. */
+  *#copies(select: string, insert: string): Generator<SqlStatement> {
+    for (const rows of this.#db.file.query(select).rows) {
+      for (const row of rows) yield { sql: insert, params: row.map(toParameter) };
     }
   }
 
   [Symbol.dispose](): void {
-    this.#db.close();
+    this.#db[Symbol.dispose]();
     Deno.removeSync(this.#directory, { recursive: true });
   }
 }
 
 /** Integers are read as bigints, so any number is a REAL. */
-function toParameter(value: SQLOutputValue): SqlParameter {
+function toParameter(value: SqlValue): SqlParameter {
   return typeof value === "number" ? { real: value } : value;
 }

@@ -17,7 +17,7 @@ import {
 import { newStagingName } from "../../../tabular/staging_tables.ts";
 import type { Inspection } from "../../../tabular/tabular_types.ts";
 import { quoteName } from "../../../common/value_text.ts";
-import { PrivateDatabase } from "../scripts/private_database.ts";
+import { FileWriter } from "../../engine/file_writer.ts";
 
 /**
  * The first rows wait in memory until this much text has been read. The types are then chosen, and checked again
@@ -106,7 +106,7 @@ class DraftFile implements Disposable {
   readonly #inspection: Inspection;
   readonly #encoder: RowEncoder;
   readonly #table: string;
-  readonly #db: PrivateDatabase;
+  readonly #db: FileWriter;
   readonly #resources: DisposableStack;
   readonly #connection = new DisposableStack();
 
@@ -120,7 +120,7 @@ class DraftFile implements Disposable {
     resources.defer(() => Deno.removeSync(directory, { recursive: true }));
     this.path = `${directory}/draft.db`;
     resources.use(this.#connection);
-    this.#db = this.#connection.use(new PrivateDatabase(this.path));
+    this.#db = this.#connection.use(new FileWriter(this.path));
     // Rename the table as an import does, so that the same table names are rejected.
     const staging = quoteName(newStagingName(table));
     const definitions = inspection.columns.map(({ name, type }) => columnDefinition(name, type));

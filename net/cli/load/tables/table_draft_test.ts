@@ -8,7 +8,7 @@ import type { SqlStatement } from "../../../client/mod.ts";
 import { importIntoNew } from "../../../tabular/import_rows.ts";
 import { inspectFile } from "../../../tabular/inspect_file.ts";
 import type { FileSource, Inspection, ReadOptions } from "../../../tabular/tabular_types.ts";
-import { PrivateDatabase } from "../scripts/private_database.ts";
+import { FileWriter } from "../../engine/file_writer.ts";
 import { TableDraft } from "./table_draft.ts";
 
 /** Returns the schema and all rows. Integers are bigints, so that they differ from REALs. */
@@ -23,7 +23,7 @@ function contentOf(path: string): unknown[] {
 async function secondPass(file: FileSource, inspection: Inspection): Promise<unknown[]> {
   const path = await Deno.makeTempFile();
   try {
-    using db = new PrivateDatabase(path);
+    using db = new FileWriter(path);
     const batch = (statements: readonly SqlStatement[]) => {
       for (const statement of statements) db.run(statement);
       return Promise.resolve({ index: 0 });

@@ -1,12 +1,11 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import type { SqlStatement } from "../../../client/mod.ts";
-import { importIntoNew } from "../../../tabular/import_rows.ts";
-import { inspectFile } from "../../../tabular/inspect_file.ts";
-import type { ReadOptions } from "../../../tabular/tabular_types.ts";
-import { statementsOf } from "../../../../core/sql_text/statements.ts";
-import { PrivateDatabase } from "./private_database.ts";
-import { CommittedEarly } from "./private_transactions.ts";
+import type { SqlStatement } from "../../client/mod.ts";
+import { importIntoNew } from "../../tabular/import_rows.ts";
+import { inspectFile } from "../../tabular/inspect_file.ts";
+import type { ReadOptions } from "../../tabular/tabular_types.ts";
+import { statementsOf } from "../../../core/sql_text/statements.ts";
+import { FileWriter } from "./file_writer.ts";
 
 const CSV = "i,r,d,t\n" + [
   '-9223372036854775808,-0.0,31.12.2024,"a\0b"',
@@ -14,6 +13,7 @@ const CSV = "i,r,d,t\n" + [
   "1'000,3,, 0049",
   " ,1.2345678901234567e-300, ,null",
   '0,"1,234.5",2024-01-31,',
+  "-0,-0,2024-01-31,-0",
   ",0.1,31 Jan 2024,😀\n",
 ].join("\n").repeat(100);
 
@@ -21,7 +21,7 @@ async function imported(options: ReadOptions, binds: boolean): Promise<unknown[]
   const path = await Deno.makeTempFile();
   try {
     const file = { name: "t.csv", bytes: undefined, open: () => new Blob([CSV]).stream() };
-    using db = new PrivateDatabase(path);
+    using db = new FileWriter(path);
     const batch = (statements: readonly SqlStatement[]) => {
       equal(binds && statements.some(({ params }) => params !== undefined), false);
       for (const statement of statements) db.run(statement);
@@ -40,7 +40,7 @@ async function imported(options: ReadOptions, binds: boolean): Promise<unknown[]
 Deno.test("an import stores the same values with bound parameters as with JSON", async () => {
   for (const options of [{}, { empty: "text", nullText: "null" }, { types: { i: "real" } }] as const) {
     const rows = await imported(options, true);
-    equal(rows.length, 600);
+    equal(rows.length, 700);
     deepEqual(rows, await imported(options, false));
   }
 });
@@ -52,8 +52,8 @@ async function loaded(
 ): Promise<{ values: unknown[]; warnings: string[] }> {
   const path = await Deno.makeTempFile();
   try {
-    using db = new PrivateDatabase(path);
-    for (const { text } of statementsOf(script)) await db.runAny({ sql: text });
+    using db = new FileWriter(path);
+    for (const { text } of statementsOf(script)) await db.resultOf({ sql: text });
     const warnings = db.finish();
     using reader = new DatabaseSync(path);
     equal(reader.prepare("PRAGMA integrity_check").get()?.integrity_check, "ok");
@@ -133,5 +133,53 @@ Deno.test("a script can use ALTER COLUMN, CALL, REGEXP and vector indexes", asyn
     INSERT INTO t (a) SELECT id FROM vector_top_k('i', '[1,1]', 1) WHERE 'abc' REGEXP 'b+';
     INSERT INTO t (a) SELECT count(*) FROM sqlite_walraft_jobs WHERE name = 'mail';`;
   deepEqual((await loaded(`${script} COMMIT`, "SELECT a FROM t")).values, [7, 1, 2]);
-  await rejects(loaded(`${script} ROLLBACK`), CommittedEarly);
+  deepEqual((await loaded(`${script} ROLLBACK`, "SELECT id FROM sqlite_walraft_jobs")).values, [1]);
+});
+
+Deno.test("a script's settings last until it changes them again", async () => {
+  const like = "INSERT INTO t VALUES ('a' LIKE 'A');";
+  const script = `CREATE TABLE t (a); PRAGMA case_sensitive_like = ON; ${like}
+    PRAGMA case_sensitive_like = OFF; ${like}`;
+  deepEqual((await loaded(script, "SELECT a FROM t")).values, [0, 1]);
+});
+
+Deno.test("a script can choose the page size, but not the use of memory", async () => {
+  const pageSize = async (script: string): Promise<unknown[]> =>
+    (await loaded(`${script} CREATE TABLE t (a)`, "PRAGMA page_size")).values;
+  deepEqual([await pageSize(""), await pageSize("PRAGMA page_size = 1024;")], [[4096], [1024]]);
+  const cacheSize = async (script: string): Promise<unknown[]> =>
+    (await loaded(`${script} CREATE TABLE t AS SELECT * FROM pragma_cache_size`, "SELECT * FROM t")).values;
+  deepEqual(await cacheSize("PRAGMA cache_size = 1000000;"), await cacheSize(""));
+});
+
+Deno.test("a script can write to the schema table after ANALYZE and ALTER COLUMN", async () => {
+  for (const change of ["ANALYZE", "ALTER TABLE t ALTER COLUMN a TO a TEXT"]) {
+    const script = `CREATE TABLE t (a); ${change}; PRAGMA writable_schema = ON;
+      INSERT INTO sqlite_schema VALUES ('view', 'v', 'v', 0, 'CREATE VIEW v AS SELECT 7')`;
+    deepEqual((await loaded(script, "SELECT * FROM v")).values, [7]);
+  }
+});
+
+Deno.test("a foreign key that ALTER COLUMN adds runs its action", async () => {
+  const reference = "ALTER TABLE book ALTER COLUMN author TO author REFERENCES author ON DELETE CASCADE;";
+  const script =
+    `${AUTHORS} CREATE TABLE book (author); INSERT INTO book VALUES (1), (2); ${reference} ${DELETE}`;
+  deepEqual(await loaded(script), { values: [1], warnings: [] });
+});
+
+Deno.test("an insert runs the actions of a trigger that a rollback has restored", async () => {
+  const script = `${AUTHORS} ${books()} CREATE TRIGGER t AFTER INSERT ON author BEGIN ${DELETE} END;
+    BEGIN; DROP TRIGGER t; INSERT INTO author VALUES (3); ROLLBACK; INSERT INTO author VALUES (3);`;
+  deepEqual(await loaded(script), { values: [1], warnings: [] });
+});
+
+Deno.test("a script with foreign keys on cannot drop a table that rows refer to", async () => {
+  const script = `PRAGMA foreign_keys = ON; ${AUTHORS} ${books()} DROP TABLE author`;
+  await rejects(loaded(script), /Cannot drop the table author/);
+});
+
+Deno.test("a script can roll back more changes than fit in memory", async () => {
+  const script = `CREATE TABLE t AS SELECT zeroblob(20000000) AS a;
+    BEGIN; UPDATE t SET a = randomblob(20000000); ROLLBACK`;
+  deepEqual((await loaded(script, "SELECT a = zeroblob(20000000) FROM t")).values, [1]);
 });

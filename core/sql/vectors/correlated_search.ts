@@ -4,7 +4,6 @@
  * search, and returns the keys as a JSON array.
  */
 import { foldCase, nameOf, type SqlToken } from "../../sql_text/sql_tokens.ts";
-import type { SchemaReader } from "../schema_reader.ts";
 import { quoted } from "../writer/stored_table.ts";
 import {
   clausesOf,
@@ -69,9 +68,9 @@ function around(
   ];
 }
 
-export function correlatedEdits(session: SchemaReader, tokens: Tokens, calls: readonly SearchCall[]): Edit[] {
+export function correlatedEdits(tokens: Tokens, calls: readonly SearchCall[]): Edit[] {
   const remaining = new Map(calls.map((call) => [tokens[call.first]!, call]));
-  const flattened = flattenedJoins(session, tokens);
+  const flattened = flattenedJoins(tokens);
   const joins = tokens.flatMap((token, at) =>
     wordOf(token) === "select" ? joinEdits(tokens, at, remaining, flattened) : []
   );
@@ -87,17 +86,10 @@ export function correlatedEdits(session: SchemaReader, tokens: Tokens, calls: re
 }
 
 /** Returns the join types in which `orderedJoin` is certain to work (https://sqlite.org/optoverview.html#flattening). */
-function flattenedJoins(session: SchemaReader, tokens: Tokens): ("inner" | "left")[] {
+function flattenedJoins(tokens: Tokens): ("inner" | "left")[] {
   const has = (keyword: RegExp): boolean => tokens.some((token) => keyword.test(wordOf(token)));
   if (has(/^(?:right|full)$/)) return [];
-  if (!has(/^left$/) || has(/^(?:distinct|union|intersect|except)$/)) return ["inner"];
-  // The CLI's native SQLite may be too old to flatten a virtual table into a left join.
-  const [found] = session.examine(
-    "SELECT count(value) FROM (SELECT 1) LEFT JOIN (SELECT value, json FROM temp.json_each) ON json = '[1]'",
-    [],
-    (row) => row.columnInteger(0),
-  );
-  return found === 1 ? ["inner", "left"] : ["inner"];
+  return has(/^left$/) && !has(/^(?:distinct|union|intersect|except)$/) ? ["inner", "left"] : ["inner"];
 }
 
 /** Translates the calls that the SELECT at `start` joins to other tables, and removes them from `remaining`. */

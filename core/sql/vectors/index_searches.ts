@@ -1,11 +1,11 @@
 import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { type AddedFunction, ResultCode, SqliteError } from "../engine.ts";
-import type { SchemaReader } from "../schema_reader.ts";
+import type { SqlSession } from "../sql_session.ts";
 import type { SqlValue } from "../values.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { ENCODED_KEY, FIND_KEYS } from "./correlated_search.ts";
 import { sampleRowids } from "./rowid_sample.ts";
-import type { Candidates, VectorCandidates } from "./vector_candidates.ts";
+import type { Candidates } from "./vector_candidates.ts";
 import { type VectorIndex, vectorIndexes } from "./vector_index.ts";
 import { checkSearch, describeIndexes, FIND_CANDIDATES, indexName, rankingOf } from "./vector_search.ts";
 import { ELEMENT_BYTES, toVector, VectorError } from "./vector_values.ts";
@@ -24,20 +24,16 @@ export const TAKE_CANDIDATES = "walraft_vector_take";
 const HELD_LENGTH_MAX = 1_100_000;
 const UTF8 = new TextDecoder();
 
-interface SearchedSession extends SchemaReader {
-  readonly vectorCandidates?: VectorCandidates | undefined;
-}
-
 /**
  * The SQL functions that search one connection's vector indexes. Users can call them too, so an argument only
  * selects an index or one of its table's columns, and never becomes SQL.
  */
 export class IndexSearches {
-  readonly session: SearchedSession;
+  readonly session: SqlSession;
   #indexes: readonly VectorIndex[] | undefined;
   #held: string | null = null;
 
-  constructor(session: SearchedSession) {
+  constructor(session: SqlSession) {
     this.session = session;
   }
 

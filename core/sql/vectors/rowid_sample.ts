@@ -1,5 +1,5 @@
 /** Chooses the rows on which a search tries its filter. The choice affects only speed. */
-import type { SchemaReader } from "../schema_reader.ts";
+import type { SqlSession } from "../sql_session.ts";
 import { quoted } from "../writer/stored_table.ts";
 
 interface Range {
@@ -15,7 +15,7 @@ const GAPS = { share: 1 / 16, countMax: 16 };
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /** Returns up to `countMax` numbers that are spread over the table's rowids, which range over `whole`. */
-export function sampleRowids(session: SchemaReader, table: string, whole: Range, countMax: number): number[] {
+export function sampleRowids(session: SqlSession, table: string, whole: Range, countMax: number): number[] {
   const ranges = withoutGaps(session, table, whole);
   const span = ranges.reduce((sum, range) => sum + spanOf(range), 0);
   const length = Math.min(spanOf(whole) * SAMPLE.share, SAMPLE.rowsMax, countMax);
@@ -30,7 +30,7 @@ export function sampleRowids(session: SchemaReader, table: string, whole: Range,
 }
 
 /** Splits the widest range while its middle is in a large gap, because all numbers in a gap select the same row. */
-function withoutGaps(session: SchemaReader, table: string, whole: Range): Range[] {
+function withoutGaps(session: SqlSession, table: string, whole: Range): Range[] {
   const ranges = [whole];
   const rows = `FROM main.${quoted(table)} WHERE _rowid_`;
   while (ranges.length <= GAPS.countMax) {

@@ -1,5 +1,5 @@
 /** Reads the parts of a table's schema that can make it unsafe to rewrite a filtered search. */
-import type { SchemaReader } from "../schema_reader.ts";
+import type { SqlSession } from "../sql_session.ts";
 import { identifierOf, split, wholeTokensOf } from "./select_text.ts";
 
 /** All names are in lowercase. */
@@ -12,7 +12,7 @@ export interface TableTraits {
 
 const UTF8 = new TextDecoder();
 
-export function traitsOf(session: SchemaReader, table: string): TableTraits {
+export function traitsOf(session: SqlSession, table: string): TableTraits {
   const read = (sql: string) => session.examine(sql, [table], (row) => UTF8.decode(row.columnText(0)));
   return {
     fallibleColumns: read(

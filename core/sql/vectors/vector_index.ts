@@ -9,7 +9,8 @@
  */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../sql_text/sql_tokens.ts";
 import { rejected } from "../sql_errors.ts";
-import type { SchemaReader, SchemaRow } from "../schema_reader.ts";
+import type { EngineStatement } from "../engine.ts";
+import type { SqlSession } from "../sql_session.ts";
 import { quoted } from "../writer/stored_table.ts";
 import { type TableTraits, traitsOf } from "./table_traits.ts";
 import { vectorCheck } from "./vector_check.ts";
@@ -43,7 +44,7 @@ const TUNING =
 const USAGE = "write CREATE INDEX name ON table (libsql_vector_idx(column, 'option=value', …))";
 const UTF8 = new TextDecoder();
 
-const textOf = (row: SchemaRow, column: number): string => UTF8.decode(row.columnText(column));
+const textOf = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
 
 /**
  * Translates `CREATE INDEX … (libsql_vector_idx(…))`. SQLite has already checked the statement's syntax, the
@@ -51,7 +52,7 @@ const textOf = (row: SchemaRow, column: number): string => UTF8.decode(row.colum
  *
  * @throws VectorError
  */
-export function translateCreateIndex(session: SchemaReader, sql: string): string {
+export function translateCreateIndex(session: SqlSession, sql: string): string {
   const all = [...tokensOf(sql)];
   const open = all.findIndex(({ text }) => text === "(");
   const head = all.slice(0, open).map(({ text }) => foldCase(text)).join(" ");
@@ -101,7 +102,7 @@ function metricOf(options: readonly SqlToken[]): VectorMetric {
 }
 
 /** Returns the declared type, or undefined if there is no such column. */
-function typeOf(session: SchemaReader, table: string, column: string): string | undefined {
+function typeOf(session: SqlSession, table: string, column: string): string | undefined {
   return session.examine(
     "SELECT type FROM pragma_table_xinfo(?1) WHERE name = ?2 COLLATE NOCASE",
     [table, column],
@@ -109,7 +110,7 @@ function typeOf(session: SchemaReader, table: string, column: string): string | 
   )[0];
 }
 
-function dimensionsOf(session: SchemaReader, table: string, column: string): number {
+function dimensionsOf(session: SqlSession, table: string, column: string): number {
   const type = typeOf(session, table, column);
   if (type === undefined) throw new VectorError(`no such column: ${column}`);
   const dimensions = Number(COLUMN_TYPE.exec(type)?.[1] ?? 0);
@@ -125,7 +126,7 @@ function dimensionsOf(session: SchemaReader, table: string, column: string): num
 }
 
 /** Returns the rowid, or the primary key of a WITHOUT ROWID table. */
-function keyOf(session: SchemaReader, table: string): string {
+function keyOf(session: SqlSession, table: string): string {
   const [key = "_rowid_", second] = session.examine(
     "SELECT c.name FROM pragma_table_list(?1) t, pragma_table_info(?1) c WHERE t.wr AND c.pk",
     [table],
@@ -136,7 +137,7 @@ function keyOf(session: SchemaReader, table: string): string {
 }
 
 /** Returns the vector index with this name, or all vector indexes. */
-export function vectorIndexes(session: SchemaReader, name: string | undefined): VectorIndex[] {
+export function vectorIndexes(session: SqlSession, name: string | undefined): VectorIndex[] {
   const candidates = session.examine(
     `SELECT s.name, s.tbl_name, s.sql, c.name FROM sqlite_schema s, pragma_index_info(s.name) c
       WHERE s.type = 'index' AND s.sql LIKE '%/* vector index v1:%' AND s.name = coalesce(?1, s.name) COLLATE NOCASE`,
@@ -166,7 +167,7 @@ export function vectorIndexes(session: SchemaReader, name: string | undefined): 
  * Rejects a redefined table if a column now declares other dimensions than its vector index has recorded.
  * @throws NodeError statement_refused
  */
-export function requireIndexedDimensions(session: SchemaReader, table: string): void {
+export function requireIndexedDimensions(session: SqlSession, table: string): void {
   const indexes = session.examine(
     `SELECT s.name, s.sql, c.name, c.type FROM sqlite_schema s, pragma_index_info(s.name) i, pragma_table_xinfo(?1) c
       WHERE s.type = 'index' AND s.tbl_name = ?1 COLLATE NOCASE AND s.sql LIKE '%/* vector index v1:%' AND c.cid = i.cid`,

@@ -50,7 +50,7 @@ export function translateSearches(searches: IndexSearches, sql: string, isCorrel
   return edited(
     sql,
     tokens,
-    isCorrelated ? [...edits, ...correlatedEdits(searches.session, tokens, correlated)] : edits,
+    isCorrelated ? [...edits, ...correlatedEdits(tokens, correlated)] : edits,
   );
 }
 

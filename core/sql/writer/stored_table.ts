@@ -1,5 +1,6 @@
 /** The parts of a table definition that determine how rows are stored. */
-import type { SchemaReader, SchemaRow } from "../schema_reader.ts";
+import type { EngineStatement } from "../engine.ts";
+import type { SqlSession } from "../sql_session.ts";
 
 export type Affinity = "number" | "real" | "text" | "any";
 
@@ -30,7 +31,7 @@ export interface StoredTable {
 }
 
 const UTF8 = new TextDecoder();
-const text = (row: SchemaRow, column: number): string => UTF8.decode(row.columnText(column));
+const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
 export const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 const TABLE = `SELECT s.name, s.sql, l.wr, l.strict FROM sqlite_schema s JOIN pragma_table_list(s.name) l
@@ -46,7 +47,7 @@ const REFERENCES =
   `SELECT json_group_array(json_array("table", "from", "to", id, seq)) FROM pragma_foreign_key_list(?1)`;
 
 /** @returns undefined if there is no ordinary table with that name */
-export function storedTable(session: SchemaReader, table: string): StoredTable | undefined {
+export function storedTable(session: SqlSession, table: string): StoredTable | undefined {
   const [found] = session.examine(TABLE, [table], (row) => ({
     name: text(row, 0),
     sql: text(row, 1),
@@ -85,7 +86,7 @@ export function affinityOf(type: string): Affinity {
  * Infers a column's collation, which SQLite does not expose. It compares sample strings under the collation
  * and counts how many are distinct.
  */
-function collationOf(session: SchemaReader, table: string, column: string): number {
+function collationOf(session: SqlSession, table: string, column: string): number {
   const [different = 0] = session.examine(
     `SELECT count(*) FROM (SELECT ${quoted(column)} FROM ${quoted(table)} WHERE 0
       UNION SELECT 'a' UNION SELECT 'A' UNION SELECT 'a ' UNION SELECT 'a  ')`,

@@ -51,7 +51,7 @@ export class FileWriter implements Disposable {
   /** Whether the open transaction only groups autocommit statements, which makes a script of inserts faster. */
   #isGrouping = false;
 
-  /** The file must be discarded after any error. */
+  /** Creates the file if it is missing. */
   constructor(path: string) {
     const { session, temporarySpace } = this.file = FileSession.create(path);
     const clock = new SystemClock();
@@ -61,6 +61,10 @@ export class FileWriter implements Disposable {
     this.#session = session;
     this.#statements = new StatementRunner(session, files, FILE_LIMITS, clock, undefined, procedures);
     this.#foreignKeys = new ScriptForeignKeys(session, this.#statements.foreignKeys);
+  }
+
+  get checksForeignKeys(): boolean {
+    return this.#foreignKeys.areStrict;
   }
 
   /** Whether the script has opened a transaction of its own. */
@@ -203,7 +207,7 @@ export class FileWriter implements Disposable {
    * @param values the values of all rows, `width` per row
    */
   insert(table: string, width: number, values: readonly (string | number | null)[]): void {
-    // OR FAIL avoids a statement journal.
+    // OR FAIL avoids a statement journal. The caller discards the file after a failure.
     const insertOf = (count: number): string =>
       `INSERT OR FAIL INTO ${table} VALUES ${Array(count / width).fill(`(${Array(width).fill("?")})`)}`;
     const step = Math.ceil(INSERT_VALUES / width) * width;

@@ -35,6 +35,11 @@ export class ScriptForeignKeys {
     this.#keys = keys;
   }
 
+  /** Whether a violation makes its statement fail. */
+  get areStrict(): boolean {
+    return this.#setting === "on";
+  }
+
   /** Applies `PRAGMA foreign_keys`. SQLite ignores it in a transaction, so it must not make a script fail there. */
   set(to: "on" | "off", isInTransaction: boolean): void {
     if (!isInTransaction) this.#isOffOutside = to === "off";
@@ -71,7 +76,7 @@ export class ScriptForeignKeys {
       this.#needsCheck = true;
       if (!changesSchema && this.#mayCauseActions(sql) && this.#runIgnoringViolations(run)) return;
     }
-    this.#keys.enforce(this.#setting === "on");
+    this.#keys.enforce(this.areStrict);
     run();
   }
 

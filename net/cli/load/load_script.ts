@@ -8,6 +8,7 @@ import type { LoadOptions } from "./load.ts";
 import { rereadable, type Source } from "../backup/source.ts";
 import { adviceForError } from "./scripts/script_origin.ts";
 import { FileWriter } from "../engine/file_writer.ts";
+import { InsertRuns } from "../engine/insert_runs.ts";
 import { endsInTransaction } from "./scripts/ends_in_transaction.ts";
 import { checkScript } from "./scripts/decode_script.ts";
 import { ScriptReader } from "./scripts/read_script.ts";
@@ -24,16 +25,20 @@ import { hasKeywords } from "../../../core/sql_text/keywords.ts";
 async function eachStatement(
   script: ScriptReader,
   signal: AbortSignal,
-  onStatement: (statement: StatementText) => Promise<void> | void,
+  onStatement: (
+    statement: StatementText,
+    at: number,
+    chunk: readonly StatementText[],
+  ) => Promise<void> | void,
 ): Promise<number> {
   let count = 0;
   for await (const statements of script.statements()) {
-    for (const statement of statements) {
+    for (const [at, statement] of statements.entries()) {
       signal.throwIfAborted();
       try {
         if (statement.text.startsWith(".")) throw new Error('near ".": syntax error');
         rejectOtherFiles(statement);
-        await onStatement(statement);
+        await onStatement(statement, at, statements);
       } catch (cause) {
         const isRemote = isWalraftError(cause) && cause.code !== "invalid_argument";
         if (isRemote || cause instanceof ScriptFailure) throw cause;
@@ -70,12 +75,14 @@ export async function buildFile(
 ): Promise<ScriptOutcome> {
   using bar = new ProgressBar(context.output, "running", script.bytes);
   using db = new FileWriter(path);
+  const runs = new InsertRuns(db);
   const reader = new ScriptReader(script.name, script.open((bytes) => bar.update(bytes)), option);
   let last: StatementText | undefined;
   let isDump = false;
-  const statements = await eachStatement(reader, context.signal, (statement) => {
+  const statements = await eachStatement(reader, context.signal, (statement, at, chunk) => {
     if (statement.keyword === "BEGIN") isDump = last?.text.startsWith(DUMP_START) === true;
     last = statement;
+    if (runs.takes(chunk, at)) return;
     const run = (): void => db.run({ sql: statement.text }, statement.keyword);
     return statement.keyword === "CALL" ? db.prepareCall(statement.text).then(run) : run();
   });

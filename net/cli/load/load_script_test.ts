@@ -73,3 +73,34 @@ Deno.test("a script's local time is UTC, as on a node", async () => {
     else Deno.env.set("TZ", zone);
   }
 });
+
+const NUMBERS = Array.from({ length: 40 }, (_, i) => i + 1);
+/** One line for each of `NUMBERS`, which is enough for a merge. */
+const INSERTS = NUMBERS.map((number) => `\nINSERT INTO t (a) VALUES (${number});`).join("");
+
+Deno.test("a long run of inserts leaves the rows and counters of its separate statements", async () => {
+  const counters = "INSERT INTO book VALUES (changes() || ' ' || last_insert_rowid());";
+  const copy = (column: string): string => `CREATE TABLE book AS SELECT ${column} AS author FROM t`;
+  deepEqual(await loaded(`CREATE TABLE t (a); ${INSERTS} ${copy("a")}`), NUMBERS);
+  deepEqual(await loaded(`CREATE TABLE book (author); CREATE TABLE t (a); ${INSERTS} ${counters}`), ["1 40"]);
+  for (
+    const schema of [
+      "CREATE TABLE t (a, b DEFAULT (total_changes()));",
+      `CREATE TABLE t (a, b); CREATE TEMP TRIGGER g AFTER INSERT ON t
+       BEGIN UPDATE t SET b = total_changes() WHERE a = new.a; END;`,
+    ]
+  ) {
+    const separate = INSERTS.replaceAll("\n", "\nSELECT 1;");
+    deepEqual(await loaded(schema + INSERTS + copy("b")), await loaded(schema + separate + copy("b")));
+  }
+});
+
+Deno.test("an error in a long run of inserts names its own line", async () => {
+  for (const clause of ["", "ON CONFLICT FAIL", "ON CONFLICT ROLLBACK"]) {
+    const script = `CREATE TABLE t (a UNIQUE ${clause}); INSERT INTO t VALUES (20); ${INSERTS}`;
+    await rejects(loaded(script), /a\.sql:21: UNIQUE constraint failed: t\.a$/);
+  }
+  // The first row refers to the second one.
+  const ahead = "CREATE TABLE t (a INTEGER PRIMARY KEY, b DEFAULT 2 REFERENCES t);";
+  await rejects(loaded(`PRAGMA foreign_keys = ON; ${ahead} ${INSERTS}`), /a\.sql:2: FOREIGN KEY/);
+});

@@ -9,7 +9,7 @@ import type { Request } from "./pending_statements.ts";
 import { failedIndexOf, type ScriptResponse, type ScriptResult } from "./script_requests.ts";
 
 /** A shorter run would not pay for its `GUARD`. */
-const MERGED_MIN = 16;
+export const MERGED_MIN = 16;
 /** A longer statement gains nothing, and could overflow the stack of `ROW`. */
 const LENGTH_MAX = 16 * 1024;
 
@@ -78,7 +78,7 @@ function merge(requests: readonly Request[]): Merged[] | undefined {
   const merged: Merged[] = [];
   for (let at = 0; at < requests.length;) {
     const first = requests[at]!;
-    const start = START.exec(first.sql)?.[0];
+    const start = insertStartOf(first.sql);
     let end = at;
     while (start !== undefined && end < requests.length && continues(requests[end]!, start)) end++;
     if (end === at && first.sql !== DEFER_FOREIGN_KEYS && prevents(first.sql)) return undefined;
@@ -95,7 +95,17 @@ function merge(requests: readonly Request[]): Merged[] | undefined {
 }
 
 function continues({ sql, params }: Request, start: string): boolean {
-  if (params !== undefined || sql.length > LENGTH_MAX) return false;
+  return params === undefined && continuesInsert(sql, start);
+}
+
+/** Returns the text before an INSERT's first row, or undefined if the statement cannot be merged. */
+export function insertStartOf(sql: string): string | undefined {
+  return START.exec(sql)?.[0];
+}
+
+/** Whether `sql` consists of `start` and one row of constants. */
+export function continuesInsert(sql: string, start: string): boolean {
+  if (sql.length > LENGTH_MAX) return false;
   ROW.lastIndex = start.length;
   return sql.startsWith(start) && ROW.test(sql);
 }

@@ -12,11 +12,17 @@ Deno.test("load warns about each table and view that needs an unknown function o
   file.exec(`CREATE TABLE checked (a CHECK (a REGEXP 'x')); CREATE TABLE filled (a DEFAULT (uuid()));
     CREATE TABLE watched (a, b); CREATE TRIGGER g AFTER UPDATE OF b ON watched BEGIN SELECT notify(); END;
     CREATE TABLE plain (a CHECK (length(a) > 1) COLLATE NOCASE); CREATE VIEW fine AS SELECT * FROM plain;
-    CREATE VIEW matched AS SELECT a REGEXP 'x' FROM plain; CREATE TABLE walraft_notes (a)`);
+    CREATE VIEW matched AS SELECT a REGEXP 'x' FROM plain; CREATE TABLE walraft_notes (a);
+    CREATE TABLE added (x, y); CREATE TRIGGER h AFTER INSERT ON added BEGIN UPDATE added SET y = slugify(x); END;
+    CREATE TABLE removed (a); CREATE TRIGGER i AFTER DELETE ON removed BEGIN SELECT notify(); END;
+    CREATE TABLE logged (a); CREATE TRIGGER j AFTER INSERT ON logged BEGIN INSERT INTO added VALUES (1, 2); END;
+    CREATE TABLE copied (a); CREATE TRIGGER k AFTER INSERT ON copied BEGIN INSERT INTO plain VALUES (10); END`);
   file.close();
   const { code, err } = await runCommand("load", "--url", node.url, "main", path);
   strictEqual(code, 0);
-  deepStrictEqual(err.match(/\w+(?= will fail)/g), ["checked", "filled", "watched", "matched"], err);
+  const failing = ["checked", "filled", "watched", "matched", "added", "removed", "logged"];
+  deepStrictEqual(err.match(/\w+(?= will fail)/g), failing, err);
+  deepStrictEqual((await node.db.query("SELECT * FROM copied UNION SELECT * FROM plain")).rows, []);
   deepStrictEqual(err.match(/\w+(?= is reserved)/g), ["walraft_notes"], err);
   // A connection that has used REGEXP cannot reload this schema, but the database must stay writable.
   await rejects(node.db.batch(["SELECT 'a' REGEXP 'a'", "ALTER TABLE plain ADD b"]), /unsafe use/);

@@ -63,29 +63,22 @@ export async function warnOfUnusableObjects(db: Database, { output, signal }: Co
 /** Makes the node compile each kind of statement. EXPLAIN would accept unknown functions in a table's definition. */
 async function problemOf(db: Database, name: string, signal: AbortSignal): Promise<string | undefined> {
   const table = quoteName(name);
+  // Only the writer compiles CHECK constraints and triggers.
+  const dryRun = (sql: string): Promise<unknown> => db.execute(sql, [], { signal, dryRun: true });
   const update = async (): Promise<unknown> => {
     const { rows } = await db.query<{ name: string }>("SELECT name FROM pragma_table_info(?)", [name], {
       signal,
     });
     const assignments = rows.map((column) => `${quoteName(column.name)} = NULL`);
-    // Only the writer compiles CHECK constraints.
-    return await db.execute(`UPDATE ${table} SET ${assignments.join()} WHERE 0`, [], {
-      signal,
-      dryRun: true,
-    });
+    return await dryRun(`UPDATE ${table} SET ${assignments.join()} WHERE 0`);
   };
-  // A query that would write is compiled, and then rejected.
-  const queries = [
-    `SELECT DISTINCT * FROM ${table} LIMIT 0`,
-    `INSERT INTO ${table} DEFAULT VALUES`,
-    `DELETE FROM ${table} WHERE 0`,
-  ];
-  for (
-    const result of await Promise.allSettled([
-      update(),
-      ...queries.map((sql) => db.query(sql, [], { signal })),
-    ])
-  ) {
+  const results = await Promise.allSettled([
+    update(),
+    db.query(`SELECT DISTINCT * FROM ${table} LIMIT 0`, [], { signal }),
+    dryRun(`INSERT INTO ${table} DEFAULT VALUES`),
+    dryRun(`DELETE FROM ${table} WHERE 0`),
+  ]);
+  for (const result of results) {
     if (result.status === "fulfilled") continue;
     const { reason } = result;
     if (!isWalraftError(reason) || reason.retry !== "never") throw reason;

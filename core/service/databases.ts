@@ -215,7 +215,7 @@ export interface RestoredFile {
   readonly index: LogIndex;
   readonly pages: number;
   readonly pageSize: number;
-  /** Names the tables and indexes that could not be checked completely, if there are any. */
+  /** Names the tables, indexes and columns that were rebuilt, need a repair, or could be checked only partly. */
   readonly warnings?: readonly string[];
   /** Set if the file has timers or pending jobs. */
   readonly hasWork?: true;

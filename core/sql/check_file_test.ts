@@ -35,6 +35,7 @@ async function checkFile(
       clock: new ManualClock(),
       random: new SeededRandom(1),
       runMsMax: 1_000,
+      onPages: () => {},
     });
   } finally {
     Deno.removeSync(directory, { recursive: true });

@@ -1,4 +1,5 @@
-import { deepStrictEqual, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { SqlDatabase } from "../support/sql_database.ts";
 import { eventually, ProcessCluster } from "./process_cluster.ts";
 
 Deno.test("every node of three accepts writes and serves reads at every level", async (test) => {
@@ -126,6 +127,29 @@ Deno.test("every node of three accepts writes and serves reads at every level", 
     strictEqual(dropped.status, 200, JSON.stringify(dropped.body));
     const gone = await first!.request("GET", "/v1/databases/copy");
     notStrictEqual(gone.status, 200);
+  });
+
+  await test.step("an upload's index that an older SQLite computed differently is rebuilt on every node", async () => {
+    const older = await SqlDatabase.open({ engine: "wa-sqlite" });
+    older.batch([
+      "CREATE TABLE m (v TEXT)",
+      "CREATE INDEX i ON m (v + 0, v)",
+      `INSERT INTO m WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 50000)
+        SELECT iif(i % 2, 'inf', 'text') FROM n`,
+    ]);
+    older.close();
+    const put = await cluster.nodes[1]!.request(
+      "PUT",
+      "/v1/databases/older",
+      older.pages.toFile(older.pages.tip),
+    );
+    match(String(put.body.warnings), /^the index i of m was rebuilt/, JSON.stringify(put.body));
+    for (const node of cluster.nodes) {
+      const sql =
+        "SELECT count(*), (SELECT * FROM pragma_integrity_check) FROM m INDEXED BY i WHERE v + 0 > 1";
+      const read = await node.request("POST", "/v1/databases/older/query", { sql });
+      deepStrictEqual(read.body.rows, [[25_000, "ok"]]);
+    }
   });
 
   await test.step("an invalid query does not affect later requests (promise 7)", async () => {

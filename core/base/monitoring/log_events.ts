@@ -142,7 +142,7 @@ const DATABASES = {
   rolled_back: ["info", "A database was rolled back to an earlier point in time."],
   restore_partly_checked: [
     "warn",
-    "A restored database needs an application's functions, collations or modules, so some tables or indexes were only partly checked.",
+    "A restore rebuilt an index, found an index or column that needs a repair, or could check a table only partly.",
   ],
   tokens_restored: ["warn", "A restore changed the cluster's tokens. Review them as the event advises."],
   quotas_unreadable: ["error", "For ten seconds, the node could not read the quotas."],

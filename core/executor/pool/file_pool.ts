@@ -1,6 +1,6 @@
 import { NodeError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { FileSize } from "./job.ts";
+import type { FileJob, FileSize } from "./job.ts";
 import type { BranchMessage, CheckFileMessage, CheckpointMessage, UnpackMessage } from "../messages.ts";
 import type { ExecutorSlot } from "./slots.ts";
 
@@ -50,7 +50,7 @@ export class FilePool {
     return slot !== this.#slots.get("checkpoint") && this.#slots.values().some((each) => each === slot);
   }
 
-  run<Size extends FileSize>(message: FileMessage): Promise<Size> {
+  run<Size extends FileSize>(message: FileMessage, onPages?: FileJob["onPages"]): Promise<Size> {
     const { kind, jobId } = message;
     const { name, mayWrite } = EXECUTORS[kind];
     const runMsMax = kind === "check_file" ? message.runMsMax : Infinity;
@@ -58,7 +58,12 @@ export class FilePool {
     this.#slots.set(kind, slot);
     slot.post(message);
     return new Promise((resolve, reject) => {
-      const job = { kind: "file", resolve: (size: FileSize) => resolve(size as Size), reject } as const;
+      const job = {
+        kind: "file",
+        onPages,
+        resolve: (size: FileSize) => resolve(size as Size),
+        reject,
+      } as const;
       slot.begin([{ jobId, job, runMsMax }], "long", this.#deps.clock.nowMs());
     });
   }

@@ -4,6 +4,7 @@ import type { Milliseconds } from "../../base/ids.ts";
 import type { CancelSignal } from "../../base/ports.ts";
 import type { Database, LogHold, View } from "../../pages/database.ts";
 import type { EncodedFields, ResultFormat, RowShape, SqlParameters, Statement } from "../../sql/values.ts";
+import type { PageImage } from "../../sql/writer/wal_memory.ts";
 import type { Rehearsal } from "../../sql/journal/rehearser.ts";
 import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import type { ReadLane } from "../scheduling/costs.ts";
@@ -190,8 +191,9 @@ export interface FileSize {
 }
 
 /** A job that runs in the `FilePool`. */
-interface FileJob {
+export interface FileJob {
   readonly kind: "file";
+  readonly onPages?: ((pages: readonly PageImage[]) => void) | undefined;
   readonly resolve: (size: FileSize) => void;
   readonly reject: (error: Error) => void;
 }

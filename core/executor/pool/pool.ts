@@ -19,6 +19,7 @@ import { QueryCosts } from "../scheduling/costs.ts";
 import type { FilePool } from "./file_pool.ts";
 import { Isolation } from "../scheduling/isolation.ts";
 import {
+  type FileJob,
   type FileSize,
   type InlineQuery,
   type PoolQuery,
@@ -307,9 +308,14 @@ export class SqlPool {
     if (slot?.isBusy === true) this.supervisor.retire(slot);
   }
 
-  checkFile(file: string, runMsMax: number): Promise<CheckedFile> {
+  /** @param onPages receives the pages of rebuilt indexes, which belong in the file; it must not throw */
+  checkFile(
+    file: string,
+    runMsMax: number,
+    onPages?: FileJob["onPages"],
+  ): Promise<CheckedFile> {
     if (this.supervisor.isStopping) return Promise.reject(stopping());
-    return this.#files.run({ kind: "check_file", file, runMsMax, jobId: this.#newJobId() });
+    return this.#files.run({ kind: "check_file", file, runMsMax, jobId: this.#newJobId() }, onPages);
   }
 
   /**
@@ -447,6 +453,10 @@ export class SqlPool {
         if (outcome.ok) job.resolve(outcome.value);
         else job.reject(fromErrorRecord(outcome.error));
         return;
+      }
+      case "file_pages": {
+        const job = slot.job(message.jobId);
+        return job?.kind === "file" ? job.onPages?.(message.pages) : undefined;
       }
       case "copy_used":
         return this.#readers.holders.onUsed(slot, message.jobId, this.#options.clock.nowMs());

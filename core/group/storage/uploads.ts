@@ -5,6 +5,8 @@ import type { Clock, Disk, DiskFile, EventSink } from "../../base/ports.ts";
 import { encodePages, type Frame } from "../../pages/entry_body.ts";
 import { presentAsWal, settlePageCount } from "../../pages/database_header.ts";
 import type { SqlPool } from "../../executor/pool/pool.ts";
+import type { CheckedFile } from "../../sql/check_file.ts";
+import type { PageImage } from "../../sql/writer/wal_memory.ts";
 import type { Commit, FinalCall } from "../final_call.ts";
 import type { LeaderCalls } from "../group_calls.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -79,17 +81,14 @@ export class Uploads {
     replacing: Replacing | undefined,
     storing: Storing<Result>,
   ): Promise<Result> {
-    const { disk, pool, quotas } = this.#deps;
+    const { disk, quotas } = this.#deps;
     if (this.#uploading.has(name) && quotas.of(name).sizeBytes !== undefined) throw oneAtATime(name);
     const path = this.newPath();
     this.#uploading.add(name);
     try {
       await make(path);
       return await storing(async (commit) => {
-        const { pageSize, pageCount, keyPages, warnings, hasWork } = await pool.checkFile(
-          path,
-          this.#checkMsMax(path),
-        );
+        const { pageSize, pageCount, keyPages, warnings, hasWork } = await this.#check(path);
         quotas.requireWithinQuota(name, pageCount * pageSize, keyPages * pageSize);
         const facts = {
           pages: pageCount,
@@ -110,13 +109,30 @@ export class Uploads {
     }
   }
 
-  /** A check may take the longest request time per GiB, so that a backup of any size can be restored. */
-  #checkMsMax(path: string): Milliseconds {
-    const file = this.#deps.disk.openFile(path, "read");
+  /** Validates the file, and writes the pages of any rebuilt indexes to it. */
+  async #check(path: string): Promise<CheckedFile> {
+    const { disk, pool } = this.#deps;
+    const file = disk.openFile(path, "write");
+    let written = Promise.resolve();
+    let unsyncedBytes = 0;
+    const write = async (pages: readonly PageImage[]): Promise<void> => {
+      for (const { pageNumber, bytes } of pages) {
+        file.writeAt(bytes, (pageNumber - 1) * bytes.length);
+        unsyncedBytes += bytes.length;
+      }
+      if (unsyncedBytes < LIMITS.unsyncedBytesMax) return;
+      unsyncedBytes = 0;
+      await file.sync();
+    };
     try {
-      return LIMITS.requestMsMax * Math.max(1, file.size() / 2 ** 30);
+      // A check may take the longest request time per GiB, so that a backup of any size can be restored.
+      const runMsMax = LIMITS.requestMsMax * Math.max(1, file.size() / 2 ** 30);
+      return await pool.checkFile(path, runMsMax, (pages) => {
+        written = Promise.all([written, write(pages)]).then(() => {});
+        written.catch(() => {});
+      });
     } finally {
-      file.close();
+      await written.finally(() => file.close());
     }
   }
 

@@ -39,6 +39,7 @@ async function elsewhere(database: SqlDatabase, change: (file: DatabaseSync) => 
     file.close();
     await checkDatabaseFile("upload.db", {
       runMsMax: 1_000,
+      onPages: () => {},
       engineFor: enginesOf(DEFAULT_ENGINE),
       disk: new DenoDisk(directory),
       clock: new ManualClock(),

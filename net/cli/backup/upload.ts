@@ -182,7 +182,7 @@ export async function upload(
   }
 }
 
-/** Names the tables and indexes that the node could check only partly. */
+/** Names the tables, indexes and columns that were rebuilt, need a repair, or could be checked only partly. */
 export function printWarnings(
   database: string,
   warnings: readonly string[] | undefined,

@@ -44,7 +44,7 @@ export interface RestoreAsOfResult {
   readonly damagedFiles: readonly string[];
   /** Present if the call paused the database. See `resume()`. */
   readonly paused?: true;
-  /** Names the tables and indexes that the node could check only partly, if there are any. */
+  /** Names the tables, indexes and columns that were rebuilt, need a repair, or could be checked only partly. */
   readonly warnings?: readonly string[];
 }
 

@@ -5,7 +5,7 @@ import { useMountOf } from "../mounts/use_mount.ts";
 import { requireDatabaseName } from "../parts/database_name.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatBytes } from "../../common/format_bytes.ts";
-import { report } from "../parts/messages.ts";
+import { report, showError } from "../parts/messages.ts";
 import { reportPaused } from "../parts/report_paused.ts";
 import { TextField } from "../parts/text_field.tsx";
 import { go } from "../place.ts";
@@ -39,7 +39,9 @@ export function UploadDialog({ client, database, me, onDatabasesChanged, onClose
     try {
       const uploader = clientFor(storedToken(), watch, uploadFetch(setShare));
       const options = { signal: end.current.signal, ...exists ? keeping : creating(name, file) };
-      if ((await uploader.database(name).restore(file, options)).paused) reportPaused(name);
+      const { paused, warnings = [] } = await uploader.database(name).restore(file, options);
+      if (paused) reportPaused(name);
+      if (warnings.length > 0) showError(`Warning about database ${name}`, warnings.join(". Also, "));
     } finally {
       setShare(undefined);
     }

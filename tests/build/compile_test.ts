@@ -1,5 +1,5 @@
 /** Runs `deno compile` on the real bundle. The result is inspected, but not run. */
-import { deepEqual, ok } from "node:assert/strict";
+import { deepEqual, match, ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { embeddedFiles } from "../../net/cli/packaging/compile_executable.ts";
 import { runDeno } from "../../net/cli/packaging/run_deno.ts";
@@ -29,6 +29,7 @@ Deno.test("deno task compile embeds the program, its assets and its options", as
     const isEmbedded = (name: string) =>
       binary.includes(`"n":"${name}"`) && binary.includes(Deno.readFileSync(`${directory}/${name}`));
     deepEqual([programName, ...assetNames].filter((name) => !isEmbedded(name)), []);
+    match(Deno.readTextFileSync(`${directory}/compiled.licenses.txt`), /^deno \d[^]*^esbuild \d[^]*^zod \d/m);
     for (
       const option of [
         `"entrypoint_key":"${programName}"`,

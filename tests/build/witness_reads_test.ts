@@ -14,7 +14,7 @@ testUpgrades(
   async (cluster, release) => {
     const project = await nodeProject();
     const olderClient = `${project}/released_client.js`;
-    await bundle(`${release.directory}/net/client/mod.ts`, ["--output", olderClient], "--no-config");
+    await bundle(`${release.directory}/net/client/mod.ts`, olderClient, "--no-config");
     const [older, newer] = cluster.nodes;
     for (const node of cluster.nodes) {
       node.program = node === older ? release.program : PRESENT_PROGRAM;

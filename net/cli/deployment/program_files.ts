@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 
 const PROGRAM = "walraft.js";
 /** The other files next to the program are for nodes and for `deploy`. */
-const ASSET = /\.wasm$/;
+const ASSET = /\.wasm$|^licenses\.txt$/;
 const TOOL_DIRECTORIES = ["/usr/bin", "/bin", "/usr/local/bin"];
 const USE_IMAGE = "run this command in the image from walraft service --container";
 

@@ -8,8 +8,9 @@
 import { parseArgs } from "node:util";
 import { fileURLToPath } from "node:url";
 import { bundleProgram } from "./bundle_program.ts";
+import { LICENSES, writeLicenses } from "./licenses.ts";
 import { selfExtracting } from "./self_extracting.ts";
-import { denoBinary, esbuildBinary, ownTarget } from "./targets.ts";
+import { denoBinary, esbuildBinary, ownTarget, toolInputs } from "./targets.ts";
 
 interface BuildOptions {
   readonly entryPath: string;
@@ -24,13 +25,17 @@ interface BuildOptions {
 export async function buildExecutable(options: BuildOptions): Promise<void> {
   const directory = await Deno.makeTempDir({ prefix: "walraft-build-" });
   try {
-    const { programName, assetNames } = await bundleProgram(options.entryPath, directory);
+    const { programName, assetNames, inputs } = await bundleProgram(options.entryPath, directory);
+    await writeLicenses(directory, [...inputs, ...await toolInputs()]);
     const read = async (name: string) => ({ name, bytes: await Deno.readFile(`${directory}/${name}`) });
     const executable = await selfExtracting({
       target: options.target,
       runtime: await denoBinary(options.target),
       program: await read(programName),
-      assets: [...await Promise.all(assetNames.map(read)), await esbuildBinary(options.target)],
+      assets: [
+        ...await Promise.all([...assetNames, LICENSES].map(read)),
+        await esbuildBinary(options.target),
+      ],
       stub: await Deno.readTextFile(new URL("./stub.sh", import.meta.url)),
     }, options.compressionLevel);
     await place(executable, options.outputPath);

@@ -8,8 +8,9 @@ import { parseArgs } from "node:util";
 import { EXECUTOR_BUNDLE } from "../../../core/host/executor/program_files.ts";
 import { PERMISSIONS, SHARED_PORT_FLAG, V8_FLAGS } from "../self_command.ts";
 import { type BundledProgram, bundleProgram } from "./bundle_program.ts";
+import { LICENSES, writeLicenses } from "./licenses.ts";
 import { runDeno } from "./run_deno.ts";
-import { compileTarget, esbuildBinary, ownTarget } from "./targets.ts";
+import { compileTarget, esbuildBinary, ownTarget, toolInputs } from "./targets.ts";
 
 const ENTRY = fileURLToPath(new URL("../../../main.ts", import.meta.url));
 
@@ -30,9 +31,10 @@ export async function embeddedFiles(target: string, directory: string): Promise<
   const program = await bundleProgram(ENTRY, directory);
   const esbuild = await esbuildBinary(target);
   await Deno.writeFile(`${directory}/${esbuild.name}`, esbuild.bytes);
+  await writeLicenses(directory, [...program.inputs, ...await toolInputs()]);
   // A compiled binary can start only its main module, so its executors have no use for their own bundle.
   const assetNames = program.assetNames.filter((name) => name !== EXECUTOR_BUNDLE);
-  return { ...program, assetNames: [...assetNames, esbuild.name] };
+  return { ...program, assetNames: [...assetNames, esbuild.name, LICENSES] };
 }
 
 export async function compileExecutable(target: string, outputPath: string): Promise<void> {
@@ -48,7 +50,8 @@ export async function compileExecutable(target: string, outputPath: string): Pro
       `--output=${resolve(outputPath)}`,
       `${directory}/${programName}`,
     ]);
-    if (success) return;
+    // The binary unpacks nothing, so its users need a copy that they can read.
+    if (success) return await Deno.copyFile(`${directory}/${LICENSES}`, `${outputPath}.${LICENSES}`);
     throw new Error(
       `Cannot compile for ${target}. If Deno's base binary cannot be downloaded, set DENORT_BIN to its path, or ` +
         `use \`deno task build\`, which needs only npm.\n${output}`,

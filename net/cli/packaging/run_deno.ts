@@ -4,7 +4,7 @@ interface DenoResult {
   readonly output: string;
 }
 
-const REPOSITORY_ROOT = new URL("../../../", import.meta.url);
+export const REPOSITORY_ROOT = new URL("../../../", import.meta.url);
 
 /** Runs the current Deno binary with the repository's configuration and an optional timeout. */
 export async function runDeno(args: readonly string[], timeoutMs?: number): Promise<DenoResult> {
@@ -18,4 +18,11 @@ export async function runDeno(args: readonly string[], timeoutMs?: number): Prom
   }).output();
   const text = new TextDecoder();
   return { success, output: `${text.decode(stdout)}${text.decode(stderr)}`.trim() };
+}
+
+/** Returns Deno's cache directory, and the directory of its npm packages. */
+export async function denoCache(): Promise<{ readonly denoDir: string; readonly npmCache: string }> {
+  const { success, output } = await runDeno(["info", "--json", "--no-config"]);
+  if (!success) throw new Error(`Cannot find Deno's cache directory: ${output}`);
+  return JSON.parse(output);
 }

@@ -1,4 +1,5 @@
-import { runDeno } from "./run_deno.ts";
+import { fileURLToPath } from "node:url";
+import { denoCache, runDeno } from "./run_deno.ts";
 import type { NamedFile } from "./self_extracting.ts";
 
 interface Target {
@@ -37,7 +38,9 @@ export function ownTarget(): string {
  * distribution's build may need libraries that other machines lack.
  */
 export async function denoBinary(target: string): Promise<Uint8Array> {
-  return await fileOfPackage(`${targetNamed(target).denoPackage}@${Deno.version.deno}`, "deno");
+  return await Deno.readFile(
+    await pathInPackage(`${targetNamed(target).denoPackage}@${Deno.version.deno}`, "deno"),
+  );
 }
 
 /**
@@ -45,21 +48,31 @@ export async function denoBinary(target: string): Promise<Uint8Array> {
  * as in the `deno bundle` cache.
  */
 export async function esbuildBinary(target: string): Promise<NamedFile> {
-  const { success, output } = await runDeno(["info", "--json", "--no-config"]);
-  if (!success) throw new Error(`Cannot find Deno's cache directory: ${output}`);
-  const kept = [...Deno.readDirSync(`${JSON.parse(output).denoDir}/dl`)].map(({ name }) => name);
-  // esbuild is in the cache, because the build has just used it to bundle the program.
-  const name = kept.filter((each) => each.startsWith("esbuild-")).sort().at(-1)!;
-  const version = name.split("-")[1];
-  const platform = target.replace("macos", "darwin");
-  return { name, bytes: await fileOfPackage(`@esbuild/${platform}@${version}`, "bin/esbuild") };
+  const { name, version } = await cachedEsbuild();
+  const path = await pathInPackage(`@esbuild/${target.replace("macos", "darwin")}@${version}`, "bin/esbuild");
+  return { name, bytes: await Deno.readFile(path) };
 }
 
-async function fileOfPackage(packageName: string, path: string): Promise<Uint8Array> {
+/** Returns a path in the main packages of Deno and esbuild. Their binaries' packages have no license files. */
+export async function toolInputs(): Promise<string[]> {
+  return [
+    await pathInPackage(`deno@${Deno.version.deno}`, "package.json"),
+    await pathInPackage(`esbuild@${(await cachedEsbuild()).version}`, "package.json"),
+  ];
+}
+
+/** esbuild is in the cache, because the build has just used it to bundle the program. */
+async function cachedEsbuild(): Promise<{ readonly name: string; readonly version: string }> {
+  const kept = [...Deno.readDirSync(`${(await denoCache()).denoDir}/dl`)].map(({ name }) => name);
+  const name = kept.filter((each) => each.startsWith("esbuild-")).sort().at(-1)!;
+  return { name, version: name.split("-")[1]! };
+}
+
+async function pathInPackage(packageName: string, path: string): Promise<string> {
   const name = `npm:${packageName}`;
   const code =
     `import "${name}/package.json" with { type: "json" }; console.log(import.meta.resolve("${name}/${path}"));`;
   const { success, output } = await runDeno(["eval", "--quiet", "--no-config", "--no-lock", code]);
   if (!success) throw new Error(`Cannot get ${path} from ${name}: ${output}`);
-  return await Deno.readFile(new URL(output));
+  return fileURLToPath(output);
 }

@@ -41,6 +41,7 @@ const COMPUTES = `SELECT 1 FROM pragma_table_xinfo(?1) WHERE hidden = 2 UNION AL
   WHERE i.partial OR x.cid = -2 OR lower(x.coll) <> 'binary'`;
 const STORED_COLUMNS = `SELECT c.name, c.type, c."notnull", t.strict
   FROM pragma_table_xinfo(?1) AS c, pragma_table_list(?1) AS t WHERE c.hidden <> 2`;
+const COLUMN_NAMES = "SELECT name FROM pragma_table_info(?)";
 const VIRTUAL_COLUMNS = `SELECT name, "notnull" FROM pragma_table_xinfo(?) WHERE hidden = 2`;
 /** The index that stores a WITHOUT ROWID table has no row in the schema. */
 const STORAGE = `SELECT name FROM pragma_index_list(?)
@@ -138,8 +139,9 @@ export class IntegrityCheck {
   }
 
   #checkVirtualTable(table: string, sql: string, checksContent: boolean): void {
+    const isFullText = virtualTableOf(sql)?.module === "fts5";
     // FTS5 loads its tokenizer only for a search.
-    const rest = checksContent && virtualTableOf(sql)?.module === "fts5" ? "('a') LIMIT 1" : "LIMIT 0";
+    const rest = checksContent && isFullText ? "('a') LIMIT 1" : "LIMIT 0";
     try {
       this.#query(`SELECT 1 FROM ${quotedName(table)} ${rest}`, []);
     } catch (error) {
@@ -150,7 +152,22 @@ export class IntegrityCheck {
     }
     if (!checksContent) return;
     const problem = this.#firstFinding(`PRAGMA integrity_check(${quotedName(table)})`);
-    if (problem !== undefined) this.#problems.push(problem);
+    if (problem === undefined) return;
+    const mayBeComputed = isFullText && problem.includes("checksum mismatch") && this.#hasLongReal(table);
+    if (!mayBeComputed) return void this.#problems.push(problem);
+    this.#warnings.push(
+      `the full-text index ${table} differs from its rows, which have real numbers that SQLite versions print ` +
+        `differently; run INSERT INTO ${quotedName(table)} (${quotedName(table)}) VALUES ('rebuild')`,
+    );
+  }
+
+  /** A full-text index stores the words of a number's text, and only its first 15 digits are the same everywhere. */
+  #hasLongReal(table: string): boolean {
+    const conditions = this.#query(COLUMN_NAMES, [table]).flat().map(quotedName).map((value) =>
+      `typeof(${value}) = 'real' AND ${value} <> format('%.15g', ${value}) + 0`
+    );
+    return this.#query(`SELECT 1 FROM ${quotedName(table)} WHERE ${conditions.join(" OR ")} LIMIT 1`, [])
+      .length > 0;
   }
 
   /** Returns the first row unless it is "ok", or the error of an expression that the statement evaluates. */

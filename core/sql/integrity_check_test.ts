@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { DatabaseSync } from "node:sqlite";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { MemoryPages } from "../../tests/support/memory_pages.ts";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
@@ -286,6 +287,42 @@ Deno.test("an upload's check excuses no problem that a computed value cannot exp
     const file = replaced(both, tokenizer, "x");
     await requireRejected(replaced(file, word, "x", file.lastIndexOf(word)), "the other virtual table");
   }
+});
+
+/** Builds a file with native SQLite, which can write to the schema and to a virtual table's own tables. */
+function buildNatively(sql: string): Buffer {
+  const directory = Deno.makeTempDirSync();
+  try {
+    const database = new DatabaseSync(`${directory}/a.db`, { defensive: false } as object);
+    database.exec(sql);
+    database.close();
+    return Buffer.from(Deno.readFileSync(`${directory}/a.db`));
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
+}
+
+Deno.test("an upload's check rebuilds an index in every kind of file, although the file grows or shrinks", async () => {
+  for (const setting of ["auto_vacuum = FULL", "encoding = 'UTF-16be'", "journal_mode = WAL"]) {
+    for (const [before, after] of [["y < 9", "y > 9"], ["y > 9", "y < 9"]]) {
+      const file = buildNatively(`PRAGMA page_size = 512; PRAGMA ${setting};
+        ${ANY_INDEX} (x, y) WHERE ${before}; ${INFINITE}; CREATE TABLE own (a CHECK (lower(a) <> ''));
+        PRAGMA writable_schema = ON;
+        UPDATE sqlite_schema SET sql = replace(replace(sql, '${before}', '${after}'), '(a)', '(a, 1)')`);
+      const { warnings, restored } = await check(file);
+      match(warnings, REBUILT, setting);
+      equal((await check(restored)).warnings, "", setting);
+    }
+  }
+});
+
+Deno.test("an upload's check names a full-text index whose real numbers had other digits", async () => {
+  const withContent = (value: string): Buffer =>
+    buildNatively(`CREATE VIRTUAL TABLE v USING fts5(a, b); INSERT INTO v VALUES ('word', '0.3');
+      UPDATE v_content SET c1 = ${value}`);
+  match((await check(withContent("0.1 + 0.2"))).warnings, /^the full-text index v .* VALUES \('rebuild'\)$/);
+  await requireRejected(withContent("0.4"), "a number that every SQLite prints alike");
+  await requireRejected(withContent("'0.30000000000000004'"), "text");
 });
 
 const MANY = INFINITE.replace("120", "30000");

@@ -206,7 +206,7 @@ async function onCopy<T>(
   try {
     return attempt(file, what, () => session, () => {
       session.connection.setOption(EngineOption.defensive, false);
-      // This also makes SQLite skip a table whose CHECK constraint it cannot compile, instead of failing.
+      // This also makes SQLite skip a CHECK constraint that it cannot compile, instead of failing.
       session.connection.setOption(EngineOption.writableSchema, true);
       session.configure();
       return work(session, copy);

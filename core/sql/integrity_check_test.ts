@@ -305,10 +305,11 @@ function buildNatively(sql: string): Buffer {
 Deno.test("an upload's check rebuilds an index in every kind of file, although the file grows or shrinks", async () => {
   for (const setting of ["auto_vacuum = FULL", "encoding = 'UTF-16be'", "journal_mode = WAL"]) {
     for (const [before, after] of [["y < 9", "y > 9"], ["y > 9", "y < 9"]]) {
+      // The CHECK constraint ends up calling a function that only an application has.
       const file = buildNatively(`PRAGMA page_size = 512; PRAGMA ${setting};
-        ${ANY_INDEX} (x, y) WHERE ${before}; ${INFINITE}; CREATE TABLE own (a CHECK (lower(a) <> ''));
+        CREATE TABLE t (x CHECK (lower(x) <> ''), y); CREATE INDEX i ON t (x, y) WHERE ${before}; ${INFINITE};
         PRAGMA writable_schema = ON;
-        UPDATE sqlite_schema SET sql = replace(replace(sql, '${before}', '${after}'), '(a)', '(a, 1)')`);
+        UPDATE sqlite_schema SET sql = replace(replace(sql, '${before}', '${after}'), 'lower(x)', 'lower(x, 1)')`);
       const { warnings, restored } = await check(file);
       match(warnings, REBUILT, setting);
       equal((await check(restored)).warnings, "", setting);

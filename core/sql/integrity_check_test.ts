@@ -178,7 +178,7 @@ const COMPUTED = {
   callInColumn: ["CREATE TABLE t (x, y, z AS (abs(x + 0))); CREATE INDEX i ON t (z + 1, y)", NAMED],
   keyCollation: [`${ANY_INDEX} (x + 0, y COLLATE nocase)`, NAMED],
   columnCollation: ["CREATE TABLE t (x, y COLLATE rtrim); CREATE INDEX i ON t (x + 0, y > 'a')", NAMED],
-  listCollation: [`${ANY_INDEX} (x + 0, y COLLATE nocase IN ('a', 'b', 'c'))`, NAMED],
+  listCollation: [`${ANY_INDEX} (x + 0, y) WHERE y COLLATE nocase IN ('first', 'other', 1)`, NAMED],
   duplicates: [
     `${INDEX} (x + 0 + CAST(y AS INTEGER) * 9, y > 'a')`,
     /^the index i of t could not be rebuilt \(UNIQUE constraint failed: .* run REINDEX "i"$/,

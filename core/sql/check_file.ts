@@ -3,7 +3,7 @@ import type { Milliseconds } from "../base/ids.ts";
 import type { Clock, Disk, Random } from "../base/ports.ts";
 import { messageOf } from "../base/thrown.ts";
 import { HEADER_BYTES, isUtf16, pageSizeOf } from "../pages/database_header.ts";
-import { quotedName } from "../sql_text/table_references.ts";
+import { quoteName } from "../sql_text/quote_name.ts";
 import { type EngineFor, type EngineModule, EngineOption } from "./engine.ts";
 import { type DifferingIndex, IndexCheck, rebuildInOneTransaction } from "./index_check.ts";
 import { type Integrity, IntegrityCheck } from "./integrity_check.ts";
@@ -174,7 +174,7 @@ async function repairIndexes(
 
 function describeIndex({ table, name, isReplaceable, failure }: DifferingIndex, isMarked: boolean): string {
   const index = `the index ${name} of ${table}`;
-  const repair = `run REINDEX ${quotedName(name)}${
+  const repair = `run REINDEX ${quoteName(name)}${
     isMarked ? " in the application that mounts the database" : ""
   }`;
   if (failure !== undefined) {

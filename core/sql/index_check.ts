@@ -4,7 +4,8 @@
  */
 import { crc32 } from "node:zlib";
 import { foldCase } from "../sql_text/sql_tokens.ts";
-import { quotedName, type TextQuery } from "../sql_text/table_references.ts";
+import type { TextQuery } from "../sql_text/table_references.ts";
+import { quoteName } from "../sql_text/quote_name.ts";
 import { type EngineStatement, ResultCode, SqliteError, StorageClass } from "./engine.ts";
 import {
   addStandIn,
@@ -73,7 +74,7 @@ export class IndexCheck {
     const indexes = tables.flatMap((table) => this.#indexesOf(table));
     for (const { entries, rootPage, columns } of indexes) {
       const names = columns.map((_, at) => `c${at}`);
-      const sql = `CREATE TABLE ${quotedName(entries)} (${names}, PRIMARY KEY (${names})) WITHOUT ROWID`;
+      const sql = `CREATE TABLE ${quoteName(entries)} (${names}, PRIMARY KEY (${names})) WITHOUT ROWID`;
       this.#query(ADD_TABLE, [entries, rootPage, sql]);
     }
     this.#reloadSchema();
@@ -112,7 +113,7 @@ export class IndexCheck {
         .filter(([, , , isKey]) => isKey === "1" || isStorage === "0")
         .map(([kind, column = "", collation = ""]) => {
           return {
-            stored: kind === "rowid" ? rowid : kind === "1" ? quotedName(column) : undefined,
+            stored: kind === "rowid" ? rowid : kind === "1" ? quoteName(column) : undefined,
             collation,
           };
         });
@@ -126,7 +127,7 @@ export class IndexCheck {
     // The plus keeps SQLite from relying on the order of either side.
     const select = (values: readonly (string | undefined)[], source: string): string =>
       `SELECT ${[...values.flatMap((value) => value ? `+${value} COLLATE BINARY` : []), 1]} FROM ${source}`;
-    const inIndex = select(columns.map(({ stored }, at) => stored && `c${at}`), quotedName(entries));
+    const inIndex = select(columns.map(({ stored }, at) => stored && `c${at}`), quoteName(entries));
     const inTable = select(columns.map(({ stored }) => stored), scanOf(this.#query, table));
     if (isPartial) return this.#query(`${inIndex} EXCEPT ${inTable} LIMIT 1`, []).length === 0;
     return this.#checksum(inIndex, "any order") === this.#checksum(inTable, "any order");
@@ -134,7 +135,7 @@ export class IndexCheck {
 
   #rebuild({ name, entries }: Index): { readonly isSame: boolean; readonly failure?: string } {
     if (this.#shortage !== undefined) return { isSame: false, failure: this.#shortage };
-    const checksum = (): number => this.#checksum(`SELECT * FROM ${quotedName(entries)}`, "in order");
+    const checksum = (): number => this.#checksum(`SELECT * FROM ${quoteName(entries)}`, "in order");
     const before = checksum();
     try {
       withStatement(this.#session, reindex(name), (statement) => statement.step());
@@ -183,7 +184,7 @@ export function rebuildInOneTransaction(session: SqlSession, names: readonly str
 
 /** Without its schema's name, an index could be mistaken for a collation. */
 function reindex(name: string): string {
-  return `REINDEX main.${quotedName(name)}`;
+  return `REINDEX main.${quoteName(name)}`;
 }
 
 /** Describes a lack of temporary space or memory, and throws any other error. */

@@ -5,7 +5,8 @@
  */
 import { assertDefined } from "../base/assert.ts";
 import { foldCase, nameOf, tokensOf } from "../sql_text/sql_tokens.ts";
-import { quotedName, type TextQuery } from "../sql_text/table_references.ts";
+import type { TextQuery } from "../sql_text/table_references.ts";
+import { quoteName } from "../sql_text/quote_name.ts";
 import { virtualTableOf } from "../sql_text/virtual_table.ts";
 import { type EngineConnection, type EngineStatement, ResultCode, SqliteError } from "./engine.ts";
 import { finishing, type SqlSession } from "./sql_session.ts";
@@ -92,7 +93,7 @@ export class IntegrityCheck {
 
   /** Stops SQLite's check at its first finding, because it scans an expression index for each row that it misses. */
   #checkTable(table: string): void {
-    const finding = this.#firstFinding(`PRAGMA integrity_check(${quotedName(table)})`);
+    const finding = this.#firstFinding(`PRAGMA integrity_check(${quoteName(table)})`);
     if (finding === undefined) return;
     const isStored = !finding.startsWith(NUMERIC_TEXT) && this.#query(COMPUTES, [table]).length === 0;
     const problem = isStored ? finding : this.#invalidValue(table);
@@ -104,7 +105,7 @@ export class IntegrityCheck {
   #invalidValue(table: string): string | undefined {
     const columns = this.#query(STORED_COLUMNS, [table]);
     const cases = columns.map(([name = "", type = "", isFilled, isStrict], at) => {
-      const value = quotedName(name);
+      const value = quoteName(name);
       const wrongType = isStrict === "1" ? wrongStrictType(value, type) : wrongAffinity(value, type);
       return `WHEN iif(typeof(${value}) = 'null', ${isFilled}, ${wrongType}) THEN ${at}`;
     });
@@ -120,7 +121,7 @@ export class IntegrityCheck {
       // A stand-in always returns NULL.
       const hasStandIn = this.#standInsOf(sql).length > 0;
       const nulls = selected.map(([name = "", isFilled]) =>
-        `total(typeof(${quotedName(name)}) = 'null') * ${hasStandIn ? 0 : isFilled}`
+        `total(typeof(${quoteName(name)}) = 'null') * ${hasStandIn ? 0 : isFilled}`
       );
       const finding = `iif(${nulls.join(" + ")}, 'it is NULL despite NOT NULL', 'ok')`;
       return this.#firstFinding(`SELECT ${finding} FROM ${scanOf(this.#query, table)}`);
@@ -143,7 +144,7 @@ export class IntegrityCheck {
     // FTS5 loads its tokenizer only for a search.
     const rest = checksContent && isFullText ? "('a') LIMIT 1" : "LIMIT 0";
     try {
-      this.#query(`SELECT 1 FROM ${quotedName(table)} ${rest}`, []);
+      this.#query(`SELECT 1 FROM ${quoteName(table)} ${rest}`, []);
     } catch (error) {
       if (!(error instanceof SqliteError && MISSING_EXTENSION.test(error.message))) throw error;
       const warning =
@@ -151,22 +152,22 @@ export class IntegrityCheck {
       return void this.#warnings.push(warning);
     }
     if (!checksContent) return;
-    const problem = this.#firstFinding(`PRAGMA integrity_check(${quotedName(table)})`);
+    const problem = this.#firstFinding(`PRAGMA integrity_check(${quoteName(table)})`);
     if (problem === undefined) return;
     const mayBeComputed = isFullText && problem.includes("checksum mismatch") && this.#hasLongReal(table);
     if (!mayBeComputed) return void this.#problems.push(problem);
     this.#warnings.push(
       `the full-text index ${table} differs from its rows, which have real numbers that SQLite versions print ` +
-        `differently; run INSERT INTO ${quotedName(table)} (${quotedName(table)}) VALUES ('rebuild')`,
+        `differently; run INSERT INTO ${quoteName(table)} (${quoteName(table)}) VALUES ('rebuild')`,
     );
   }
 
   /** A full-text index stores the words of a number's text, and only its first 15 digits are the same everywhere. */
   #hasLongReal(table: string): boolean {
-    const conditions = this.#query(COLUMN_NAMES, [table]).flat().map(quotedName).map((value) =>
+    const conditions = this.#query(COLUMN_NAMES, [table]).flat().map(quoteName).map((value) =>
       `typeof(${value}) = 'real' AND ${value} <> format('%.15g', ${value}) + 0`
     );
-    return this.#query(`SELECT 1 FROM ${quotedName(table)} WHERE ${conditions.join(" OR ")} LIMIT 1`, [])
+    return this.#query(`SELECT 1 FROM ${quoteName(table)} WHERE ${conditions.join(" OR ")} LIMIT 1`, [])
       .length > 0;
   }
 
@@ -237,9 +238,7 @@ export function isExpressionError(error: unknown): error is SqliteError {
 /** Names a table in a FROM clause, so that SQLite reads the table itself instead of one of its other indexes. */
 export function scanOf(query: TextQuery, table: string): string {
   const [storage] = query(STORAGE, [table]).flat();
-  return `${quotedName(table)} ${
-    storage === undefined ? "NOT INDEXED" : `INDEXED BY ${quotedName(storage)}`
-  }`;
+  return `${quoteName(table)} ${storage === undefined ? "NOT INDEXED" : `INDEXED BY ${quoteName(storage)}`}`;
 }
 
 /** Unlike `SqlSession.examine`, this keeps no rows, and adds none of walraft's functions. */

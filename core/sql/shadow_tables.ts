@@ -1,4 +1,4 @@
-import { quotedName } from "../sql_text/table_references.ts";
+import { quoteName } from "../sql_text/quote_name.ts";
 import { TokenReader } from "../sql_text/token_reader.ts";
 import { SqliteError } from "./engine.ts";
 
@@ -20,5 +20,5 @@ export function standInForShadowTable(
   const { schema = "main", name = "" } = reader.takeQualifiedName() ?? {};
   const virtualTable = name.slice(0, name.lastIndexOf("_"));
   if (schema !== "main" || !hasTable(name) || !hasTable(virtualTable)) return undefined;
-  return `${sql.slice(0, start)}${quotedName(virtualTable)} ${sql.slice(reader.peek()?.start)}`;
+  return `${sql.slice(0, start)}${quoteName(virtualTable)} ${sql.slice(reader.peek()?.start)}`;
 }

@@ -1,6 +1,6 @@
 /** Finds the triggers that migrations lose. SQLite drops a table's triggers with it, even if the table is rebuilt. */
 import { foldCase } from "./sql_tokens.ts";
-import { quotedName } from "./table_references.ts";
+import { quoteName } from "./quote_name.ts";
 import { droppedTableOf, schemaStatementOf } from "./temporary_names.ts";
 
 export const SELECT_TRIGGERS =
@@ -60,7 +60,7 @@ export class TriggerWatch {
       "Add a new migration that keeps each trigger:",
       ...lost.map(({ sql }) => `${sql.replace(/[\s;]+$/, "")};`),
       "or that removes it:",
-      ...lost.map(({ name }) => `DROP TRIGGER IF EXISTS ${quotedName(name)};`),
+      ...lost.map(({ name }) => `DROP TRIGGER IF EXISTS ${quoteName(name)};`),
     ].join("\n");
   }
 

@@ -1,7 +1,8 @@
 /** Follows the statements that copy rows between tables, and proves that a table holds all rows of another. */
 import type { Copy } from "./copy_sources.ts";
 import { foldCase } from "./sql_tokens.ts";
-import { quotedName, type TextQuery } from "./table_references.ts";
+import type { TextQuery } from "./table_references.ts";
+import { quoteName } from "./quote_name.ts";
 
 /** Bounds a transaction's memory. Further copies do not count. */
 const TARGETS_MAX = 1_000;
@@ -35,9 +36,7 @@ export function isTable(query: TextQuery, name: string): boolean {
 }
 
 export function rowCountOf(query: TextQuery, table: string, limit?: number): number {
-  const rows = limit === undefined
-    ? quotedName(table)
-    : `(SELECT 1 FROM ${quotedName(table)} LIMIT ${limit})`;
+  const rows = limit === undefined ? quoteName(table) : `(SELECT 1 FROM ${quoteName(table)} LIMIT ${limit})`;
   return Number(query(`SELECT CAST(count(*) AS TEXT) FROM ${rows}`, [])[0]![0]);
 }
 
@@ -125,10 +124,10 @@ function hasSameValues(query: TextQuery, source: string, table: string): boolean
   const shared = query(
     "SELECT name FROM pragma_table_info(?) WHERE name COLLATE NOCASE IN (SELECT name FROM pragma_table_info(?))",
     [source, table],
-  ).map(([name]) => quotedName(name!)).join(", ");
+  ).map(([name]) => quoteName(name!)).join(", ");
   if (shared === "") return false;
-  const missing = `SELECT ${shared} FROM ${quotedName(source)} EXCEPT SELECT ${shared} FROM ${
-    quotedName(table)
+  const missing = `SELECT ${shared} FROM ${quoteName(source)} EXCEPT SELECT ${shared} FROM ${
+    quoteName(table)
   }`;
   return query(`SELECT '' FROM (${missing}) LIMIT 1`, []).length === 0;
 }

@@ -1,5 +1,6 @@
 /** Builds the SQL that finds the rows that refer to a table. */
 import { foldCase } from "./sql_tokens.ts";
+import { quoteName } from "./quote_name.ts";
 
 /** Runs a query on the database, and returns its rows. All values in these queries are text. */
 export type TextQuery = (sql: string, parameters: readonly string[]) => readonly (readonly string[])[];
@@ -20,10 +21,6 @@ const REFERENCES = `SELECT s.name, CAST(k.id AS TEXT), k."from", ifnull(k."to", 
 const COLUMNS = `SELECT c.name, CAST(c.pk AS TEXT)
   FROM main.sqlite_schema AS s, pragma_table_xinfo(s.name, 'main') AS c
   WHERE s.type = 'table' AND s.name = ? COLLATE NOCASE ORDER BY c.pk`;
-
-export function quotedName(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
-}
 
 /** Returns a table's columns, with the primary key's in their order. A missing table has none. */
 function columnsOf(
@@ -67,11 +64,11 @@ export function descendantsOf(query: TextQuery, parent: string): Set<string> {
 }
 
 export function childOf({ child }: Reference): string {
-  return `main.${quotedName(child)} AS child`;
+  return `main.${quoteName(child)} AS child`;
 }
 
 export function hasKey({ columns }: Reference): string {
-  return columns.map(({ from }) => `child.${quotedName(from)} IS NOT NULL`).join(" AND ");
+  return columns.map(({ from }) => `child.${quoteName(from)} IS NOT NULL`).join(" AND ");
 }
 
 function isResolved({ columns }: Reference): boolean {
@@ -82,12 +79,12 @@ function isResolved({ columns }: Reference): boolean {
 export function isOrphan(reference: Reference): string {
   if (!isResolved(reference)) return hasKey(reference);
   const { parent, columns } = reference;
-  const matches = columns.map(({ from, to }) => `parent.${quotedName(to)} = +child.${quotedName(from)}`);
-  const parents = `SELECT 1 FROM main.${quotedName(parent)} AS parent WHERE ${matches.join(" AND ")}`;
+  const matches = columns.map(({ from, to }) => `parent.${quoteName(to)} = +child.${quoteName(from)}`);
+  const parents = `SELECT 1 FROM main.${quoteName(parent)} AS parent WHERE ${matches.join(" AND ")}`;
   return `${hasKey(reference)} AND NOT EXISTS (${parents})`;
 }
 
 /** A text that identifies a row's foreign key value, even after its table is rebuilt with other column types. */
 export function keyText({ columns }: Reference): string {
-  return columns.map(({ from }) => `hex(child.${quotedName(from)})`).join(" || ',' || ");
+  return columns.map(({ from }) => `hex(child.${quoteName(from)})`).join(" || ',' || ");
 }

@@ -4,6 +4,7 @@ import { SavepointStack } from "./savepoint_stack.ts";
 import { keywordOf, statementsOf } from "./statements.ts";
 import { tableUsesOf } from "./table_uses.ts";
 import { type QualifiedName, TokenReader } from "./token_reader.ts";
+import { quoteName } from "./quote_name.ts";
 
 /** The start of a CREATE, DROP or ALTER statement. All words and names are in lowercase. */
 interface SchemaStatement {
@@ -169,7 +170,7 @@ export class TemporaryNames {
     const own = this.#discarded(type, statement);
     if (verb !== "create") {
       if (verb !== "drop" || own?.type !== type || !isWhole) return verdictOn(own);
-      return { kind: "drop", sql: `DROP ${type} IF EXISTS temp."${name.replaceAll('"', '""')}"` };
+      return { kind: "drop", sql: `DROP ${type} IF EXISTS temp.${quoteName(name)}` };
     }
     if (schema === "temp" && own === undefined && this.#namesLength > NAMES_LENGTH_MAX) {
       const message =

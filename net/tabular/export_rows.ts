@@ -9,7 +9,7 @@ import {
 } from "../client/mod.ts";
 import { ExportNotes } from "./export_notes.ts";
 import { describeTable } from "./target_table.ts";
-import { quoteName } from "../common/value_text.ts";
+import { quoteName } from "../../core/sql_text/quote_name.ts";
 import { type ExportFormat, rowWriter, type WriterOptions } from "./row_writer.ts";
 import { TabularError } from "./tabular_types.ts";
 

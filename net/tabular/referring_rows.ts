@@ -4,7 +4,7 @@
  * import fails if a referenced key is gone.
  */
 import { CHECK_ORPHANS, modeStatement } from "../../core/sql_text/foreign_keys_switch.ts";
-import { quoteName } from "../common/value_text.ts";
+import { quoteName } from "../../core/sql_text/quote_name.ts";
 import type { Database } from "../client/mod.ts";
 import type { Transaction } from "../client/transactions/transaction.ts";
 import { isRejectedRow } from "./rejected_row.ts";

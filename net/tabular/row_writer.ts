@@ -3,7 +3,8 @@ import type { SqlRowArray, SqlValue } from "../client/mod.ts";
 import type { TargetTable } from "./tabular_types.ts";
 import { looksTyped } from "./target_cells.ts";
 import { convertsNothing, findColumn } from "./target_table.ts";
-import { csvField, formatValue, jsonLiteral, quoteName, sqlLiteral } from "../common/value_text.ts";
+import { csvField, formatValue, jsonLiteral, sqlLiteral } from "../common/value_text.ts";
+import { quoteName } from "../../core/sql_text/quote_name.ts";
 
 export type ExportFormat = "csv" | "json" | "ndjson" | "sql";
 

@@ -1,6 +1,6 @@
 /** Names the staging tables for imports, and removes the staging tables of interrupted imports. */
 import type { ImportDatabase } from "./import_rows.ts";
-import { quoteName } from "../common/value_text.ts";
+import { quoteName } from "../../core/sql_text/quote_name.ts";
 
 /**
  * A staging table older than this is considered abandoned. A shorter limit could break imports over slow

@@ -3,7 +3,8 @@ import type { Database } from "../../net/client/database.ts";
 import { planUndo } from "../../net/client/undo/plan_undo.ts";
 import { runUndo, type UndoResult } from "../../net/client/undo/run_undo.ts";
 import type { UndoChoices } from "../../net/client/undo/undo_choices.ts";
-import { quoteName, quoteText } from "../../net/common/value_text.ts";
+import { quoteText } from "../../net/common/value_text.ts";
+import { quoteName } from "../../core/sql_text/quote_name.ts";
 import { ClientCluster } from "./client_cluster.ts";
 import { NodeCluster } from "./node_cluster.ts";
 

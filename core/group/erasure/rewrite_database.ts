@@ -5,7 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { AS_ROWS, parseFields, toRows } from "../../base/settings.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
 import type { WriteResponse } from "../../service/sql.ts";
-import { quotedName } from "../../sql_text/table_references.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import type { GroupContext } from "../group_context.ts";
 import { oldestIn, omitResponses } from "../response_expiry.ts";
 import type { WritePath } from "../writes/write_path.ts";
@@ -53,7 +53,7 @@ export async function rewriteDatabase(deps: RewriteDeps, target: Target): Promis
 
 /** Merges an FTS5 index. If that may have kept deleted words, it is rebuilt, unless a search would then differ. */
 async function purgeFts5(table: string, run: Run): Promise<void> {
-  const shadow = (suffix: string): string => `main.${quotedName(`${table}_${suffix}`)}`;
+  const shadow = (suffix: string): string => `main.${quoteName(`${table}_${suffix}`)}`;
   // A deletion's record repeats the words, and only a merge into the highest level discards it. The structure record
   // ends in two zeros if that level is empty. Its second format is for indexes without such records.
   const mayHaveDeletions = `SELECT 1 FROM ${shadow("data")}
@@ -66,12 +66,12 @@ async function purgeFts5(table: string, run: Run): Promise<void> {
       AND NOT EXISTS (SELECT 1 FROM temp.words WHERE term >= start AND term < start || x'ff')`;
   const { fields } = await run(
     commandFor(table, "optimize"),
-    `CREATE VIRTUAL TABLE temp.words USING fts5vocab(main, ${quotedName(table)}, row)`,
+    `CREATE VIRTUAL TABLE temp.words USING fts5vocab(main, ${quoteName(table)}, row)`,
     `${mayHaveDeletions} UNION ALL ${hasDeletedKey} LIMIT 1`,
   );
   const { results } = parseFields<{ results: { rows: unknown[] }[] }>(fields.bytes);
   if (results[2]!.rows.length === 0) return;
-  const name = quotedName(table);
+  const name = quoteName(table);
   const matchesContent = `INSERT INTO ${name} (${name}, rank) VALUES ('integrity-check', 1)`;
   try {
     await run(matchesContent, commandFor(table, "rebuild"));
@@ -100,7 +100,7 @@ async function purgeFts4(table: string, run: Run): Promise<void> {
 }
 
 function commandFor(table: string, command: string): string {
-  return `INSERT INTO ${quotedName(table)} (${quotedName(table)}) VALUES ('${command}')`;
+  return `INSERT INTO ${quoteName(table)} (${quoteName(table)}) VALUES ('${command}')`;
 }
 
 function write(

@@ -2,7 +2,7 @@ import { NodeError } from "../../base/errors.ts";
 import type { PageNumber } from "../../base/ids.ts";
 import { COLLATIONS } from "../diff/cell_order.ts";
 import { type ComparedDatabase, folded, type KeyColumn } from "../diff/compared_database.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import type { BtreeFile, Cell } from "./btree_file.ts";
 import { compareKeys, type StoredValue, storedValues } from "./record_keys.ts";
 
@@ -71,7 +71,7 @@ function isSelectable(database: ComparedDatabase, table: string, definition: str
   // Every generated column has this keyword.
   if (!/\bAS\b/i.test(definition)) return true;
   try {
-    return database.read(`SELECT * FROM main.${quoted(table)}`, () => true);
+    return database.read(`SELECT * FROM main.${quoteName(table)}`, () => true);
   } catch (error) {
     if (error instanceof NodeError && NEEDS_APPLICATION.test(error.message)) return false;
     throw error;
@@ -79,7 +79,7 @@ function isSelectable(database: ComparedDatabase, table: string, definition: str
 }
 
 function storedColumns(database: ComparedDatabase, table: string): string[] {
-  return database.read(`PRAGMA table_xinfo(${quoted(table)})`, (row, next) => {
+  return database.read(`PRAGMA table_xinfo(${quoteName(table)})`, (row, next) => {
     const names: string[] = [];
     while (next()) if (row.columnInteger(6) !== VIRTUAL_COLUMN) names.push(UTF8.decode(row.columnText(1)));
     return names;

@@ -8,7 +8,7 @@ import type { ComparedDatabase } from "../diff/compared_database.ts";
 import { type EngineStatement, StorageClass } from "../engine.ts";
 import { bindParameters } from "../parameters.ts";
 import type { SqlValue } from "../values.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import type { BtreeFile, Cell, TextEncoding } from "./btree_file.ts";
 import type { FeedTable } from "./feed_tables.ts";
 import { type StoredValue, storedValues } from "./record_keys.ts";
@@ -67,9 +67,9 @@ export function lookUp(
   const parameters: SqlValue[] = key === undefined ? [rowid] : [];
   const conditions = key?.map((value, at) => {
     const { name, collation } = table.key[at]!;
-    return `${quoted(name)} = ${operand(value, encoding, parameters)} COLLATE ${collation}`;
-  }) ?? [`${quoted(table.rowidName!)} = ?`];
-  const sql = `SELECT * FROM main.${quoted(table.name)} WHERE ${conditions.join(" AND ")}`;
+    return `${quoteName(name)} = ${operand(value, encoding, parameters)} COLLATE ${collation}`;
+  }) ?? [`${quoteName(table.rowidName!)} = ?`];
+  const sql = `SELECT * FROM main.${quoteName(table.name)} WHERE ${conditions.join(" AND ")}`;
   const row = database.read(sql, (statement, next) => {
     bindParameters(statement, parameters);
     return next() ? table.columns.map((_, column) => copy(valueAt(statement, column))) : undefined;

@@ -1,7 +1,7 @@
 /** Reads the rows of a feed that starts from an empty database, where every entry is an insert. */
 import type { ComparedDatabase } from "../diff/compared_database.ts";
 import { bindParameters } from "../parameters.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import type { TextEncoding } from "./btree_file.ts";
 import type { LazyRow } from "./encode_changes.ts";
 import { corruptKey, type Lookup, lookUp, type RowValue, sizeOf, valueAt } from "./row_lookups.ts";
@@ -27,8 +27,8 @@ export function scanRows(
     }
     return;
   }
-  const name = quoted(table.rowidName);
-  const sql = `SELECT * FROM main.${quoted(table.name)} NOT INDEXED WHERE ${name} >= ? ORDER BY ${name}`;
+  const name = quoteName(table.rowidName);
+  const sql = `SELECT * FROM main.${quoteName(table.name)} NOT INDEXED WHERE ${name} >= ? ORDER BY ${name}`;
   database.read(sql, (statement, next) => {
     bindParameters(statement, [rowid]);
     const sizes: number[] = [];

@@ -6,7 +6,7 @@ import { isReservedName } from "../policy/statement_policy.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits } from "../session_limits.ts";
 import { type CancelFlag, SqlSession } from "../sql_session.ts";
 import { ViewFiles } from "../view_files.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import type { SpillOptions } from "../spill_space.ts";
 import { TemporarySpace } from "../temporary_file.ts";
 import { virtualTableOf } from "../../sql_text/virtual_table.ts";
@@ -138,7 +138,7 @@ export class ComparedDatabase {
   }
 
   shape(table: string): TableShape {
-    const columns = this.#all(`PRAGMA table_xinfo(${quoted(table)})`, (row) => ({
+    const columns = this.#all(`PRAGMA table_xinfo(${quoteName(table)})`, (row) => ({
       name: text(row, 1),
       isFilled: integer(row, 3) !== 0,
       isKey: integer(row, 5) !== 0,
@@ -158,11 +158,11 @@ export class ComparedDatabase {
 
   #indexedKey(table: string): KeyColumn[] | undefined {
     const [index] = this.#all(
-      `PRAGMA index_list(${quoted(table)})`,
+      `PRAGMA index_list(${quoteName(table)})`,
       (row) => text(row, 3) === "pk" ? [text(row, 1)] : [],
     ).flat();
     if (index === undefined) return undefined;
-    return this.#all(`PRAGMA index_xinfo(${quoted(index)})`, (row) => {
+    return this.#all(`PRAGMA index_xinfo(${quoteName(index)})`, (row) => {
       if (integer(row, 5) === 0) return [];
       return [{
         name: text(row, 2),

@@ -3,7 +3,7 @@
  * read. This module performs no I/O.
  */
 import { type EngineStatement, StorageClass } from "../engine.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { folded, type KeyColumn, type TableShape } from "./compared_database.ts";
 
 /** One ORDER BY term. */
@@ -58,15 +58,17 @@ export function matchRows(shapes: readonly TableShape[], hasUtf16: boolean): Row
   const rowid = hasTies ? columns.length : undefined;
   const orderBy = [...order, ...(rowid === undefined ? [] : [ascending(rowid)])]
     .map(({ column, collation, isDescending }) =>
-      `${column + 1} COLLATE ${quoted(collation)}${isDescending ? " DESC" : ""}`
+      `${column + 1} COLLATE ${quoteName(collation)}${isDescending ? " DESC" : ""}`
     );
   const select = (shape: TableShape | undefined, condition = "1"): string => {
     if (shape === undefined) return "SELECT 1 WHERE 0";
     const own = new Set(shape.columns.map(folded));
-    const values = columns.map((name) => own.has(folded(name)) || name === rowidName ? quoted(name) : "NULL");
+    const values = columns.map((name) =>
+      own.has(folded(name)) || name === rowidName ? quoteName(name) : "NULL"
+    );
     if (key === undefined) { for (const value of [...values]) values.push(`typeof(${value})`); }
     if (hasTies) values.push(shape.keyMayBeNull ? rowidName! : "NULL");
-    return `SELECT ${values.join(", ")} FROM ${quoted(shape.name)} WHERE ${condition} ORDER BY ${
+    return `SELECT ${values.join(", ")} FROM ${quoteName(shape.name)} WHERE ${condition} ORDER BY ${
       orderBy.join(", ")
     }`;
   };
@@ -83,8 +85,8 @@ function keyCondition(
 ): string | undefined {
   const values = terms.map(({ column }) => literalOf(row, column));
   if (values.includes(undefined)) return undefined;
-  const names = terms.map(({ column }) => quoted(columns[column]!));
-  const bounds = terms.map(({ collation }, at) => `${values[at]} COLLATE ${quoted(collation)}`);
+  const names = terms.map(({ column }) => quoteName(columns[column]!));
+  const bounds = terms.map(({ collation }, at) => `${values[at]} COLLATE ${quoteName(collation)}`);
   return `(${names}) >= (${bounds})`;
 }
 

@@ -3,7 +3,7 @@ import { foldCase } from "../../sql_text/sql_tokens.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
 import type { EncodedFields, SqlValue, Statement } from "../values.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { replayConflict } from "./journal_entry.ts";
 import { ROWID_FUNCTION, ROWID_NAME, RowidRewriter, type RowidTable } from "./rowid_rewriter.ts";
 
@@ -240,12 +240,12 @@ export class ReservedRowids {
   #areAvailable(table: RowidTable, first: number, count: number): boolean {
     if (first <= (this.#unreserved.get(table.name)?.largest ?? -Infinity)) return false;
     // With a conflict clause, a rowid that is in use would skip the row or overwrite another one.
-    const sql = `SELECT count(*) FROM main.${quoted(table.name)} WHERE _rowid_ BETWEEN ? AND ?`;
+    const sql = `SELECT count(*) FROM main.${quoteName(table.name)} WHERE _rowid_ BETWEEN ? AND ?`;
     return this.#integer(sql, [first, first + count - 1]) === 0;
   }
 
   largestRowid(table: string): number {
-    return this.#integer(`SELECT max(_rowid_) FROM main.${quoted(table)}`, []);
+    return this.#integer(`SELECT max(_rowid_) FROM main.${quoteName(table)}`, []);
   }
 
   sequence({ name, isAutoincrement }: RowidTable): number {

@@ -4,7 +4,7 @@ import { bindParameters } from "../parameters.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { textHash } from "../statistics/text_hash.ts";
 import type { SqlValue, Statement } from "../values.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { dependsOnData } from "./journal_entry.ts";
 
 /** A unique index on stored columns. */
@@ -112,7 +112,7 @@ export class RowKeys {
         throw error;
       }
     };
-    if (!read("_rowid_")) { for (const table of tables) read(`${quoted(table)}._rowid_`); }
+    if (!read("_rowid_")) { for (const table of tables) read(`${quoteName(table)}._rowid_`); }
   }
 }
 

@@ -9,7 +9,7 @@ import { foldCase, nameOf, type SqlToken, tokenAt, tokensOf } from "../../sql_te
 import { cacheKeyOf } from "../../sql_text/statement_options.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlParameter, SqlParameters, Statement } from "../values.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { hasKeywords } from "../../sql_text/keywords.ts";
 import { TokenReader } from "../../sql_text/token_reader.ts";
 
@@ -167,7 +167,7 @@ function withRowids(sql: string, { columns, values, rows }: PlainInsert, table: 
     copied = end;
   };
   if (keyAt < 0 && columns !== undefined) replace(columns.end, columns.end, ", _rowid_");
-  else if (keyAt < 0) replace(values.start, values.start, `(${names.map(quoted).join(", ")}, _rowid_) `);
+  else if (keyAt < 0) replace(values.start, values.start, `(${names.map(quoteName).join(", ")}, _rowid_) `);
   for (const [row, { items, end }] of rows.entries()) {
     const value = items[keyAt]?.[0];
     if (value === undefined) replace(end, end, `, ${rowidOf(row)}`);

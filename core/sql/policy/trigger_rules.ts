@@ -5,7 +5,7 @@
  */
 import { eventOf, GUARD, type StoredTrigger, timestampOf } from "../../sql_text/mysql_triggers.ts";
 import { foldCase, nameOf, tokensOf } from "../../sql_text/sql_tokens.ts";
-import { quotedName } from "../../sql_text/table_references.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { rejected } from "../sql_errors.ts";
 import type { RowAccess, SkippedTriggers } from "./statement_policy.ts";
 
@@ -140,17 +140,17 @@ export class TriggerRules {
 }
 
 function watchOf(table: string, event: string, { parent, from, to }: ChildKey): string {
-  const old = from.map((name) => `OLD.${quotedName(name)}`);
+  const old = from.map((name) => `OLD.${quoteName(name)}`);
   const message =
     `MySQL error 1235 (42000): A foreign key action would fire a trigger or ON UPDATE clause of ${table}, which ` +
     `this statement can also fire directly; first delete or update the rows of ${table} that refer to ${parent}`;
-  return `BEFORE ${event === "DELETE" ? event : `UPDATE OF ${from.map(quotedName)}`} ON main.${
-    quotedName(table)
+  return `BEFORE ${event === "DELETE" ? event : `UPDATE OF ${from.map(quoteName)}`} ON main.${
+    quoteName(table)
   } ` +
     `WHEN ${old.join(" NOTNULL AND ")} NOTNULL AND NOT EXISTS (SELECT 1 FROM main.${
-      quotedName(parent)
+      quoteName(parent)
     } AS parent ` +
-    `WHERE (${to.map(quotedName)}) = (${old})) BEGIN SELECT RAISE(ABORT, '${
+    `WHERE (${to.map(quoteName)}) = (${old})) BEGIN SELECT RAISE(ABORT, '${
       message.replaceAll("'", "''")
     }'); END`;
 }

@@ -4,7 +4,7 @@
  * search, and returns the keys as a JSON array.
  */
 import { foldCase, nameOf, type SqlToken } from "../../sql_text/sql_tokens.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import {
   clausesOf,
   type Edit,
@@ -112,7 +112,7 @@ function joinEdits(
     const isOrdered = canExpand && flattened.includes(source.joinType.includes("left") ? "left" : "inner");
     if (call === undefined || sharesColumns(source) || (position === 0 && !isOrdered)) return [];
     remaining.delete(source.tokens[0]!);
-    const alias = quoted(call.alias!);
+    const alias = quoteName(call.alias!);
     if (isOrdered) {
       visible.set(
         call.alias,
@@ -132,7 +132,7 @@ function joinEdits(
   // Keep the columns that an ordered join adds out of `*`.
   return edits.concat(stars.map((star) => {
     const tables = star.length === 1 ? names : [foldCase(nameOf(star[0]!))];
-    const columns = tables.map((name) => visible.get(name) ?? `${quoted(name!)}.*`);
+    const columns = tables.map((name) => visible.get(name) ?? `${quoteName(name!)}.*`);
     return { start: star[0]!.start, end: star.at(-1)!.end, text: ` ${columns.join(", ")} ` };
   }));
 }
@@ -148,7 +148,7 @@ function orderedJoin({ columns }: SearchCall, alias: string): [string, string] {
 
 /** Like `orderedJoin`, but yields the rows in key order. It works in any join, and adds no column. */
 function unorderedJoin({ columns, indexes }: SearchCall, alias: string): [string, string] {
-  const tables = indexes.map(({ table, key }) => `${selectAs(key, columns)} FROM main.${quoted(table)}`);
+  const tables = indexes.map(({ table, key }) => `${selectAs(key, columns)} FROM main.${quoteName(table)}`);
   const keys = [...new Set(tables)].join(" UNION ") || selectAs("0", columns);
   return [
     `(${keys}) AS ${alias} ON ${alias}.id IN (SELECT ${DECODED_KEY} FROM (SELECT ${FIND_KEYS}(`,

@@ -2,7 +2,7 @@ import { foldCase } from "../../sql_text/sql_tokens.ts";
 import { type AddedFunction, ResultCode, SqliteError } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
 import type { SqlValue } from "../values.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { ENCODED_KEY, FIND_KEYS } from "./correlated_search.ts";
 import { sampleRowids } from "./rowid_sample.ts";
 import type { Candidates } from "./vector_candidates.ts";
@@ -158,7 +158,7 @@ export class IndexSearches {
 
 /** Returns a condition that holds unless the column is NULL, JSON5 text (flag 2) or valid JSONB (flag 8). */
 export function isMalformedJson(column: string): string {
-  return `(json_valid(${quoted(column)}, 2 | 8) IS 0)`;
+  return `(json_valid(${quoteName(column)}, 2 | 8) IS 0)`;
 }
 
 function isCount(value: SqlValue | undefined): value is number {

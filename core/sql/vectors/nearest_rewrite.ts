@@ -6,7 +6,7 @@
  * reads an ordinary index in another order, the candidates become one more filter instead.
  */
 import type { EngineStatement } from "../engine.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import {
   ADDED_SUBQUERY,
   addedSubquery,
@@ -86,7 +86,7 @@ function editsOf(select: NearestSelect): Edit[] {
     const isCandidate = `+${rowid} IN (SELECT walraft_rowid FROM ${candidates})`;
     return [...enclosed(where, `CASE WHEN ${readsAll} THEN 1 WHEN ${isCandidate} THEN 1 END AND `), ...later];
   }
-  const hint = access.orderedIndex === undefined ? "" : ` INDEXED BY ${quoted(access.orderedIndex)}`;
+  const hint = access.orderedIndex === undefined ? "" : ` INDEXED BY ${quoteName(access.orderedIndex)}`;
   const bound = (end: "min" | "max"): string => `coalesce(walraft_rowid, ${rowidBound(select, end)})`;
   return [
     ...results.flatMap(([first]) => first!.text === "*" ? [insertion(first!.start, ` ${table.text}.`)] : []),

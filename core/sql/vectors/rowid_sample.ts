@@ -1,6 +1,6 @@
 /** Chooses the rows on which a search tries its filter. The choice affects only speed. */
 import type { SqlSession } from "../sql_session.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 interface Range {
   readonly first: number;
@@ -32,7 +32,7 @@ export function sampleRowids(session: SqlSession, table: string, whole: Range, c
 /** Splits the widest range while its middle is in a large gap, because all numbers in a gap select the same row. */
 function withoutGaps(session: SqlSession, table: string, whole: Range): Range[] {
   const ranges = [whole];
-  const rows = `FROM main.${quoted(table)} WHERE _rowid_`;
+  const rows = `FROM main.${quoteName(table)} WHERE _rowid_`;
   while (ranges.length <= GAPS.countMax) {
     const widest = ranges[0]!;
     const gap = session.examine(

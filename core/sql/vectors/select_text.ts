@@ -1,6 +1,6 @@
 /** Finds and edits the parts of a SELECT. SQLite has already checked the statement's syntax. */
 import { foldCase, nameOf, type SqlToken, tokensOf } from "../../sql_text/sql_tokens.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 export type Tokens = readonly SqlToken[];
 
@@ -114,7 +114,7 @@ export function edited(sql: string, tokens: Tokens, edits: readonly Edit[]): str
     for (const column of resultColumnsOf(clausesOf(tokens, at)).filter(lacksAlias)) {
       const [start, end] = [column[0]!.start, column.at(-1)!.end];
       const isEdited = edits.some((edit) => edit.start >= start && edit.start < end);
-      if (isEdited) aliases.push(insertion(end, ` AS ${quoted(sql.slice(start, end))}`));
+      if (isEdited) aliases.push(insertion(end, ` AS ${quoteName(sql.slice(start, end))}`));
       namedEnd = end;
     }
   }

@@ -11,7 +11,7 @@ import { foldCase, nameOf, type SqlToken, tokensOf } from "../../sql_text/sql_to
 import { rejected } from "../sql_errors.ts";
 import type { EngineStatement } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { type TableTraits, traitsOf } from "./table_traits.ts";
 import { vectorCheck } from "./vector_check.ts";
 import { DIMENSIONS_MAX, VectorError, type VectorMetric } from "./vector_values.ts";
@@ -64,7 +64,7 @@ export function translateCreateIndex(session: SqlSession, sql: string): string {
   const semicolon = all.findIndex(({ text }, at) => at > close && text === ";");
   const last = (semicolon < 0 ? all.length : semicolon) - 1;
   const condition = last > close ? sql.slice(all[close + 2]!.start, all[last]!.end) : "1";
-  const column = quoted(nameOf(columnToken));
+  const column = quoteName(nameOf(columnToken));
   return `${sql.slice(0, all[open]!.end)}${column}) ` +
     `WHERE /* vector index v1: ${metricOf(options)}, ${dimensions} dimensions */ ` +
     vectorCheck(column, dimensions, condition) +
@@ -130,7 +130,7 @@ function keyOf(session: SqlSession, table: string): string {
   const [key = "_rowid_", second] = session.examine(
     "SELECT c.name FROM pragma_table_list(?1) t, pragma_table_info(?1) c WHERE t.wr AND c.pk",
     [table],
-    (row) => quoted(textOf(row, 0)),
+    (row) => quoteName(textOf(row, 0)),
   );
   if (second !== undefined) throw invalid("unsupported for tables without ROWID and composite primary key");
   return key;

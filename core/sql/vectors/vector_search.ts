@@ -1,7 +1,7 @@
 /** Implements `vector_top_k(index, vector, k)` by replacing each call with a subquery that ranks the rows. */
 import { foldCase, nameOf, type SqlToken } from "../../sql_text/sql_tokens.ts";
 import type { SqlValue } from "../values.ts";
-import { quoted } from "../writer/stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { asSubquery, correlatedEdits, type SearchCall, selectAs } from "./correlated_search.ts";
 import type { IndexSearches } from "./index_searches.ts";
 import { edited, identifierOf, literal, wholeTokensOf } from "./select_text.ts";
@@ -161,9 +161,9 @@ export function rankingOf(
   limit: string,
   rowids?: string,
 ): string {
-  const table = quoted(index.table);
+  const table = quoteName(index.table);
   const key = `${table}.${index.key}`;
-  const rows = `FROM main.${table} WHERE typeof(${quoted(index.column)}) <> 'null' AND ${index.condition}`;
+  const rows = `FROM main.${table} WHERE typeof(${quoteName(index.column)}) <> 'null' AND ${index.condition}`;
   const distance = `${DISTANCE[index.metric]}(${vectorOf(index)}, ${vector})`;
   const ending = `NULLS LAST, 1 LIMIT ${limit}`;
   if (rowids === undefined) return `${selectAs(key, columns)} ${rows} ORDER BY ${distance} ${ending}`;
@@ -185,8 +185,8 @@ export function candidateTable(
 
 /** Returns the SQL for a row's vector. A blob of the right size needs no check. */
 function vectorOf({ table, column, key, dimensions }: VectorIndex): string {
-  const value = quoted(column);
-  const row = `${literal(`${table}.${column} where ${key} = `)} || quote(${quoted(table)}.${key})`;
+  const value = quoteName(column);
+  const row = `${literal(`${table}.${column} where ${key} = `)} || quote(${quoteName(table)}.${key})`;
   return `CASE WHEN typeof(${value}) = 'blob' AND length(${value}) = ${dimensions * ELEMENT_BYTES} ` +
     `THEN ${value} ELSE ${READ_ROW}(${value}, ${dimensions}, ${row}) END`;
 }

@@ -12,7 +12,8 @@ import type { SqlSession } from "../sql_session.ts";
 import type { ForeignKeys } from "./foreign_keys.ts";
 import { redefineTable } from "./redefine_table.ts";
 import { changeSchemaText } from "./schema_text.ts";
-import { type Affinity, quoted, type StoredTable, storedTable } from "./stored_table.ts";
+import { type Affinity, type StoredTable, storedTable } from "./stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { requireNoTemporaryObject } from "./temporary_schema.ts";
 
 /** The clauses that libSQL does not add or remove, by their keyword. */
@@ -32,7 +33,7 @@ export function alterColumn(session: SqlSession, foreignKeys: ForeignKeys, chang
   const old = storedTable(session, change.table);
   if (old === undefined) throw new SqliteError(1, `no such table: ${change.table}`, undefined);
   const index = old.columns.findIndex(({ name }) => foldCase(name) === foldCase(change.column));
-  if (index < 0) throw new SqliteError(1, `no such column: ${quoted(change.column)}`, undefined);
+  if (index < 0) throw new SqliteError(1, `no such column: ${quoteName(change.column)}`, undefined);
   const sql = withColumn(old, index, change.definition);
   const changes = session.connection.clientChanges();
   foreignKeys.without((isChecked) =>
@@ -92,7 +93,7 @@ function draftDefinition(table: StoredTable, sql: string): string {
     from = tokens[at + 2]!.start;
     // A name in single quotes would become a string without its qualifier.
     if (sql[from] !== "'") continue;
-    definition += quoted(nameOf(tokens[at + 2]!));
+    definition += quoteName(nameOf(tokens[at + 2]!));
     from = tokens[at + 2]!.end;
   }
   return definition + sql.slice(from);
@@ -101,13 +102,13 @@ function draftDefinition(table: StoredTable, sql: string): string {
 /** Rejects the change if the column's new type would lose information, as in '007' becoming 7. */
 function requireLossless(session: SqlSession, old: StoredTable, draft: StoredTable, index: number): void {
   const { name, affinity, isGenerated } = draft.columns[index]!;
-  const value = quoted(name);
+  const value = quoteName(name);
   const conditions = isGenerated || affinity === old.columns[index]!.affinity ? [] : losses(value, affinity);
   // A rowid alias would replace NULL with a new number.
   if (draft.hasRowidAlias && !old.hasRowidAlias) conditions.push(`${value} IS NULL`);
   if (conditions.length === 0) return;
   const [found] = session.examine(
-    `SELECT substr(quote(${value}), 1, ${SHOWN_LENGTH_MAX}) FROM ${quoted(old.name)}
+    `SELECT substr(quote(${value}), 1, ${SHOWN_LENGTH_MAX}) FROM ${quoteName(old.name)}
       WHERE ${conditions.join(" OR ")} LIMIT 1`,
     [],
     (row) => new TextDecoder().decode(row.columnText(0)),

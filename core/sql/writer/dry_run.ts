@@ -5,7 +5,7 @@ import { finishing, type SqlSession } from "../sql_session.ts";
 import type { TableChanges } from "../values.ts";
 import type { SqlWithOptions } from "../../sql_text/statement_options.ts";
 import { KEY_TABLES } from "./key_table.ts";
-import { quoted } from "./stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 const UTF8 = new TextDecoder();
 const SCHEMA = "SELECT type || ' ' || name, name, coalesce(sql, '') FROM sqlite_schema";
@@ -134,7 +134,7 @@ export class DryRun {
     const removed = (name: string): number => this.#tables.get(name)?.removed ?? 0;
     const isThere = (name: string, then: ReadonlyMap<string, string>) => then.has(`table ${name}`);
     const counted = [...new Set(tables)].filter((name) => isThere(name, schema)).map((name) => {
-      const count = `SELECT count(*) FROM main.${quoted(name)}`;
+      const count = `SELECT count(*) FROM main.${quoteName(name)}`;
       const [rows = 0] = this.#session.examine(count, [], (row) => Number(row.columnInteger(0)));
       return { name, rows, removedBefore: removed(name) };
     });

@@ -3,6 +3,7 @@ import { NodeError } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type EngineStatement, ResultCode, SqliteError } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 const FOREIGN_KEY_FAILED = 787;
 const MISMATCH = "foreign key mismatch";
@@ -22,8 +23,6 @@ const WITH_ROOT = "SELECT name, rootpage FROM sqlite_schema WHERE type = 'table'
 
 const UTF8 = new TextDecoder();
 const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
-const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
-
 /** The number of rows with dangling references, grouped by table and by foreign key values. */
 type Violations = Map<string, { readonly table: string; readonly values: string; count: number }>;
 
@@ -154,7 +153,7 @@ export class ForeignKeyCheck {
     try {
       this.#session.examine(
         `SELECT ${this.#values(table)}, count(*) FROM pragma_foreign_key_check(?1, 'main') AS v
-         LEFT JOIN main.${quoted(table)} AS t ON ${
+         LEFT JOIN main.${quoteName(table)} AS t ON ${
            this.#hasRowid(table) ? "t.rowid = v.rowid" : "0"
          } GROUP BY 1`,
         [table],
@@ -179,7 +178,7 @@ export class ForeignKeyCheck {
       (row) => {
         const id = Number(row.columnInteger(0));
         if (!columns.has(id)) columns.set(id, []);
-        assertDefined(columns.get(id), "foreign key").push(`CAST(t.${quoted(text(row, 1))} AS TEXT)`);
+        assertDefined(columns.get(id), "foreign key").push(`CAST(t.${quoteName(text(row, 1))} AS TEXT)`);
       },
     );
     const cases = [...columns].map(([id, values]) => `WHEN ${id} THEN ${values.join(" || ',' || ")}`);

@@ -8,6 +8,7 @@ import { NodeError } from "../../base/errors.ts";
 import { type EngineStatement, SqliteError } from "../engine.ts";
 import { CORRUPT_INDEX } from "../sql_errors.ts";
 import type { SqlSession } from "../sql_session.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 /**
  * Selects the indexes that depend on computed values: expression indexes, indexes on generated columns, and
@@ -38,7 +39,7 @@ function computedIndexes(session: SqlSession): string[] {
  */
 export function rebuildIndexes(session: SqlSession, run: (sql: string) => unknown): string[] {
   const names = computedIndexes(session);
-  for (const name of names) run(`REINDEX "${name.replaceAll('"', '""')}"`);
+  for (const name of names) run(`REINDEX ${quoteName(name)}`);
   return names;
 }
 

@@ -8,7 +8,7 @@ import { TokenReader } from "../../sql_text/token_reader.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import { ResultCode, SqliteError } from "../engine.ts";
 import { finishing, type SqlSession } from "../sql_session.ts";
-import { quoted } from "./stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 const SAVEPOINT = "walraft_column_trial";
 const SCRATCH_TABLE = "main.walraft_column_trial";
@@ -78,7 +78,7 @@ export class QuotedReferences {
   #noteChange(sql: string): void {
     const column = removedColumn(sql);
     if (column === undefined) return;
-    const name = foldCase(quoted(column));
+    const name = foldCase(quoteName(column));
     const mentions = new Set(
       this.#objects().filter((object) => foldCase(object.sql).includes(name)).map(keyOf),
     );
@@ -113,7 +113,7 @@ export class QuotedReferences {
     throw new SqliteError(
       ResultCode.error,
       `error in ${type} ${name} after ${change}: no such column: ${
-        quoted(column)
+        quoteName(column)
       }; change or drop that ${type} ` +
         "first, or in the same transaction before it is used",
       undefined,

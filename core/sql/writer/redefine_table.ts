@@ -16,7 +16,8 @@ import type { SqlParameters } from "../values.ts";
 import { requireIndexedDimensions } from "../vectors/vector_index.ts";
 import { ForeignKeyCheck } from "./foreign_key_check.ts";
 import { changeSchemaText } from "./schema_text.ts";
-import { quoted, type StoredColumn, type StoredTable, storedTable } from "./stored_table.ts";
+import { type StoredColumn, type StoredTable, storedTable } from "./stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 interface TableChange {
   readonly table: string;
@@ -100,7 +101,7 @@ function makeDraft(session: SqlSession, table: string, definition: string): Stor
   const isThere = "SELECT 1 FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE";
   while (session.examine(isThere, [name], () => true).length > 0) name += "~";
   try {
-    session.use({ sql: `CREATE TABLE ${quoted(name)} ${definition}` }, ({ engine }) => engine.step());
+    session.use({ sql: `CREATE TABLE ${quoteName(name)} ${definition}` }, ({ engine }) => engine.step());
   } catch (error) {
     throw withoutDraft(error, name, table);
   }
@@ -148,15 +149,15 @@ function differsOnlyInNames(old: StoredTable, draft: StoredTable): boolean {
 }
 
 function bodyOf(draft: StoredTable): string {
-  return draft.sql.slice(`CREATE TABLE ${quoted(draft.name)}`.length);
+  return draft.sql.slice(`CREATE TABLE ${quoteName(draft.name)}`.length);
 }
 
 function replaceText(session: SqlSession, old: StoredTable, draft: StoredTable): void {
-  session.examine(`DROP TABLE ${quoted(draft.name)}`, [], () => undefined);
+  session.examine(`DROP TABLE ${quoteName(draft.name)}`, [], () => undefined);
   changeSchemaText(
     session,
     "UPDATE sqlite_schema SET sql = ?1 WHERE type = 'table' AND name = ?2",
-    [`CREATE TABLE ${quoted(old.name)}${bodyOf(draft)}`, old.name],
+    [`CREATE TABLE ${quoteName(old.name)}${bodyOf(draft)}`, old.name],
   );
 }
 
@@ -187,21 +188,21 @@ function takeText(session: SqlSession, old: StoredTable, draft: StoredTable): bo
 function countDefaults(session: SqlSession, table: string, { name, defaultText }: StoredColumn): string {
   const conditions = [
     // Without the plus sign, IS TRUE would match every nonzero number.
-    `${quoted(name)} COLLATE BINARY IS +${defaultValue(defaultText)}`,
+    `${quoteName(name)} COLLATE BINARY IS +${defaultValue(defaultText)}`,
     // In a TEXT column, such a row reads DEFAULT 0.00 as '0.00', although the expression converts to '0.0'.
-    `${quoted(name)} COLLATE BINARY IS ${literal((defaultText ?? "").replace(/^\+|[\s()]/g, ""))}`,
+    `${quoteName(name)} COLLATE BINARY IS ${literal((defaultText ?? "").replace(/^\+|[\s()]/g, ""))}`,
     // 1 and 1.0 compare as equal.
-    `typeof(${quoted(name)}) = 'integer'`,
+    `typeof(${quoteName(name)}) = 'integer'`,
   ];
   const counts = conditions.map((condition) => `count(*) FILTER (WHERE ${condition})`);
   // An index stores the old default, so it would hide the change.
-  const sql = `SELECT json_array(${counts.join()}) FROM ${quoted(table)} NOT INDEXED`;
+  const sql = `SELECT json_array(${counts.join()}) FROM ${quoteName(table)} NOT INDEXED`;
   return session.examine(sql, [], text)[0]!;
 }
 
 /** Verifies that existing rows satisfy the new constraints. */
 function checkRows(session: SqlSession, table: string): void {
-  const [found = "ok"] = session.examine(`PRAGMA quick_check(${quoted(table)})`, [], text);
+  const [found = "ok"] = session.examine(`PRAGMA quick_check(${quoteName(table)})`, [], text);
   if (found === "ok") return;
   const isNull = found.startsWith("NULL value");
   throw new NodeError(
@@ -227,8 +228,8 @@ function takeRows(
   const given = sources.filter(([name]) =>
     draft.columns.some((column) => isSame(column.name, name) && !column.isGenerated)
   );
-  const names = given.map(([name]) => quoted(name));
-  const values = given.map(([, from, value]) => from === null ? literal(value!) : quoted(from));
+  const names = given.map(([name]) => quoteName(name));
+  const values = given.map(([, from, value]) => from === null ? literal(value!) : quoteName(from));
   const number = ["rowid", "_rowid_", "oid"].find((alias) =>
     ![...old.columns, ...draft.columns].some(({ name }) => isSame(name, alias))
   );
@@ -241,10 +242,10 @@ function takeRows(
     const column = draft.columns.find(({ isKey, isGenerated }) =>
       draft.hasRowidAlias ? isKey : !isGenerated
     )!;
-    names.push(quoted(column.name));
+    names.push(quoteName(column.name));
     values.push(draft.hasRowidAlias ? "NULL" : defaultValue(column.defaultText));
   }
-  const [from, into] = [quoted(old.name), quoted(draft.name)];
+  const [from, into] = [quoteName(old.name), quoteName(draft.name)];
   const counter = lastSequence(session, old.name);
   const belonging = session.examine(
     "SELECT sql FROM sqlite_schema WHERE tbl_name = ?1 COLLATE NOCASE AND type IN ('index', 'trigger') AND sql IS NOT NULL ORDER BY rowid",

@@ -10,7 +10,7 @@ import type { EncodedFields, SqlParameters } from "../values.ts";
 import type { ForeignKeys } from "./foreign_keys.ts";
 import { redefineTable } from "./redefine_table.ts";
 import { changeSchemaText } from "./schema_text.ts";
-import { quoted } from "./stored_table.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 import { requireNoTemporaryObject } from "./temporary_schema.ts";
 
 type Change = (session: SqlSession, foreignKeys: ForeignKeys) => void;
@@ -88,6 +88,6 @@ function renameIndex(session: SqlSession, from: string, to: string): void {
   changeSchemaText(
     session,
     "UPDATE sqlite_schema SET name = ?1, sql = ?2 WHERE type = 'index' AND name = ?3 COLLATE NOCASE",
-    [to, sql.replace(INDEX, (_, head: string) => head + quoted(to)), from],
+    [to, sql.replace(INDEX, (_, head: string) => head + quoteName(to)), from],
   );
 }

@@ -1,6 +1,7 @@
 /** The parts of a table definition that determine how rows are stored. */
 import type { EngineStatement } from "../engine.ts";
 import type { SqlSession } from "../sql_session.ts";
+import { quoteName } from "../../sql_text/quote_name.ts";
 
 export type Affinity = "number" | "real" | "text" | "any";
 
@@ -32,7 +33,6 @@ export interface StoredTable {
 
 const UTF8 = new TextDecoder();
 const text = (row: EngineStatement, column: number): string => UTF8.decode(row.columnText(column));
-export const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 const TABLE = `SELECT s.name, s.sql, l.wr, l.strict FROM sqlite_schema s JOIN pragma_table_list(s.name) l
   WHERE s.type = 'table' AND s.name = ?1 COLLATE NOCASE AND l.schema = 'main' AND l.type = 'table'`;
@@ -88,7 +88,7 @@ export function affinityOf(type: string): Affinity {
  */
 function collationOf(session: SqlSession, table: string, column: string): number {
   const [different = 0] = session.examine(
-    `SELECT count(*) FROM (SELECT ${quoted(column)} FROM ${quoted(table)} WHERE 0
+    `SELECT count(*) FROM (SELECT ${quoteName(column)} FROM ${quoteName(table)} WHERE 0
       UNION SELECT 'a' UNION SELECT 'A' UNION SELECT 'a ' UNION SELECT 'a  ')`,
     [],
     (row) => Number(row.columnInteger(0)),

@@ -2,7 +2,7 @@
 import { messageOf } from "../../../core/base/thrown.ts";
 import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { CommandContext } from "../command.ts";
 import { IS_USER_OBJECT } from "../schema/user_objects.ts";
 

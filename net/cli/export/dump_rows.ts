@@ -1,6 +1,7 @@
 /** Writes a table's rows as INSERT statements that reproduce every value, whatever the database's text encoding. */
 import type { SqlRowArray, SqlValue } from "../../client/mod.ts";
-import { quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
+import { sqlLiteral } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { FileSession } from "../engine/file_session.ts";
 import { dumpedReal } from "./dumped_real.ts";
 import { CHUNK_BYTES } from "./result_chunks.ts";
@@ -52,7 +53,7 @@ function literalOf(value: StoredValue): string {
   if (typeof value === "number") return dumpedReal(value);
   if (!(value instanceof StoredText)) return sqlLiteral(value);
   const text = value.decode();
-  return text === undefined ? `CAST(x'${toHex(value.utf8).toUpperCase()}' AS TEXT)` : sqlLiteral(text);
+  return text === undefined ? `CAST(x'${value.utf8.toHex().toUpperCase()}' AS TEXT)` : sqlLiteral(text);
 }
 
 /** Collects a row's strings and blobs in a temporary table, from which SQLite joins them. */
@@ -74,7 +75,7 @@ function* dumpLargeRow(
     }
     const bytes = value instanceof StoredText ? value.utf8 : bytesOf(value);
     for (let at = 0; at < bytes.length; at += partBytes) {
-      yield `INSERT INTO temp.${table} VALUES(${field},x'${toHex(bytes.subarray(at, at + partBytes))}');\n`;
+      yield `INSERT INTO temp.${table} VALUES(${field},x'${bytes.subarray(at, at + partBytes).toHex()}');\n`;
     }
     const type = value instanceof Uint8Array ? "BLOB" : "TEXT";
     literals.push(`(SELECT CAST(group_concat(part,'') AS ${type}) FROM temp.${table} WHERE field=${field})`);

@@ -1,7 +1,7 @@
 /** Reads a table's exact values, including text that no JavaScript string can hold. */
 import { Buffer, isUtf8 } from "node:buffer";
 import type { SqlValue } from "../../client/mod.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { FileSession } from "../engine/file_session.ts";
 import { decodeText } from "../engine/row_collector.ts";
 

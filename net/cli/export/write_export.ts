@@ -1,6 +1,6 @@
 /** Implements `walraft export`, which writes a consistent snapshot of any size as text. */
 import { type Client, type Database, isWalraftError } from "../../client/mod.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { ExportNotes } from "../../tabular/export_notes.ts";
 import type { TargetTable } from "../../tabular/tabular_types.ts";
 import { describeTable } from "../../tabular/target_table.ts";

@@ -4,7 +4,7 @@ import { copyOf } from "../../../core/sql_text/copy_sources.ts";
 import { CHECK_ORPHANS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { SELECT_TRIGGERS, type StoredTrigger, TriggerWatch } from "../../../core/sql_text/lost_triggers.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
-import { quotedName } from "../../../core/sql_text/table_references.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
 import { runMigration } from "../../client/migrate.ts";
 import { forwardStatements, type MigrationStatement } from "../../client/migration_script.ts";
@@ -92,7 +92,7 @@ function obstacleIn(script: readonly MigrationStatement[]): string | undefined {
  */
 function forget(sql: string): string[] {
   const { verb, type, schema, name, other } = schemaStatementOf(sql) ?? {};
-  if (verb === "create" && schema === "temp") return [`DROP ${type} IF EXISTS temp.${quotedName(name!)}`];
+  if (verb === "create" && schema === "temp") return [`DROP ${type} IF EXISTS temp.${quoteName(name!)}`];
   const table = verb === "alter" ? other?.name : copyOf(sql)?.into;
-  return table === undefined ? [] : [`DROP TABLE IF EXISTS temp.${quotedName(table)}`];
+  return table === undefined ? [] : [`DROP TABLE IF EXISTS temp.${quoteName(table)}`];
 }

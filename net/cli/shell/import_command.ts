@@ -1,6 +1,6 @@
 /** Implements sqlite3's `.import` with the readers from `walraft load`. */
 import { readTable } from "../../tabular/target_table.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { openSource } from "../backup/source.ts";
 import { OptionReader } from "../../options/option_reader.ts";
 import { loadTable } from "../load/tables/load_table.ts";

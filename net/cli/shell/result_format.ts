@@ -1,7 +1,8 @@
 /** Formats query results in the selected output mode. */
 import type { SqlValue } from "../../client/mod.ts";
 import { rowWriter } from "../../tabular/row_writer.ts";
-import { formatReal, formatValue, quoteName, sqlLiteral, toHex } from "../../common/value_text.ts";
+import { formatReal, formatValue, sqlLiteral } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import stringWidth from "string-width";
 import { alignCells, alignTable, CELL_WIDTH_MAX, pad } from "../terminal/table_format.ts";
 import { visible } from "../../common/visible_text.ts";
@@ -35,7 +36,7 @@ type Rows = readonly (readonly SqlValue[])[];
 function formatCell(value: SqlValue, nullText: string): string {
   if (value === null) return nullText;
   if (value instanceof Uint8Array && value.length > CELL_WIDTH_MAX) {
-    return `x'${toHex(value.subarray(0, CELL_WIDTH_MAX))}…`;
+    return `x'${value.subarray(0, CELL_WIDTH_MAX).toHex()}…`;
   }
   if (typeof value === "string" && value.length > 4 * CELL_WIDTH_MAX) {
     return visible(value.slice(0, 4 * CELL_WIDTH_MAX)) + "…";

@@ -11,7 +11,7 @@ import {
 import type { SqlRowArray, SqlStatement } from "../../client/mod.ts";
 import { KEYWORDS } from "../../../core/sql_text/sql_keywords.ts";
 import { visible } from "../../common/visible_text.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { IS_LISTED } from "../schema/user_objects.ts";
 import { dotCommandNames, isDotCommand } from "./dot_commands.ts";
 import type { Completion } from "./line_editor.ts";

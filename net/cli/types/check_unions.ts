@@ -2,7 +2,7 @@
 import { unquote } from "../../../core/sql_text/sql_tokens.ts";
 import { type Affinity, affinityOf } from "../../../core/sql/writer/stored_table.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { ColumnInfo, IntegerType } from "./row_interfaces.ts";
 
 /** Matches at least the strings that a numeric column converts to numbers. */

@@ -1,6 +1,6 @@
 /** Expands `sqlc.embed(table)` to columns named `table.column`, so that no column hides another. */
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { distinctName } from "./parameter_names.ts";
 import type { Embed } from "./placeholders.ts";
 import type { NamedQuery } from "./query_files.ts";

@@ -1,6 +1,6 @@
 /** Finds a query's parameters and sqlc's macros. */
 import { foldCase, nameOf, QUOTED, type SqlToken, WORD } from "../../../core/sql_text/sql_tokens.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { distinctName, suggestedNames } from "./parameter_names.ts";
 import { located, type QueryFile, type Report, type Span } from "./query_problems.ts";
 import type { ColumnInfo } from "./row_interfaces.ts";

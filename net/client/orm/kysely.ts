@@ -32,6 +32,7 @@ import { type LockRow, MigrationLock } from "./migration_lock.ts";
 import { emptyIfMissing, type Target } from "./missing_database.ts";
 import { requireDatabase } from "./require_database.ts";
 import { hasKeywords } from "../../../core/sql_text/keywords.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 
 /** `new Kysely<Tables>({ dialect: new WalraftDialect(connect(urls, { database: "shop" })) })` */
 export class WalraftDialect implements Dialect {
@@ -265,7 +266,7 @@ class Connection implements DatabaseConnection {
   }
 
   async savepoint(verb: string, name: string): Promise<void> {
-    await this.executeQuery(CompiledQuery.raw(`${verb} "${name.replaceAll('"', '""')}"`));
+    await this.executeQuery(CompiledQuery.raw(`${verb} ${quoteName(name)}`));
   }
 
   async within<T>(attempt: Transaction, work: () => Promise<T>): Promise<T> {

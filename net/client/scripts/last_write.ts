@@ -1,7 +1,7 @@
 import { tokensOf, unquote } from "../../../core/sql_text/sql_tokens.ts";
 import { callsOneOf, keywordOf } from "../../../core/sql_text/statements.ts";
 import { TokenReader } from "../../../core/sql_text/token_reader.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { SqlStatement, StatementResult } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
 import { toScriptStatement } from "./script_statement.ts";

@@ -1,6 +1,7 @@
 /** Checks foreign keys, which are off during an undo so that their actions change no later rows. */
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
-import { quoteName, sqlLiteral } from "../../common/value_text.ts";
+import { sqlLiteral } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { ChangedRows } from "./changed_rows.ts";
 import { redefined } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";

@@ -1,5 +1,5 @@
 /** The statements that reverse one group of changed rows, and the checks around them. */
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { ChangedRows } from "./changed_rows.ts";
 import { type Check, rowLabel, type Step, type Write } from "./steps.ts";
 

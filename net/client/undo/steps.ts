@@ -1,5 +1,6 @@
 /** The steps of an undo's transaction. They can be run or printed. */
-import { quoteName, sqlLiteral } from "../../common/value_text.ts";
+import { sqlLiteral } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import type { Remedy } from "./refusal.ts";
 

@@ -5,7 +5,7 @@
 import { eventOf } from "../../../core/sql_text/mysql_triggers.ts";
 import { foldCase, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { TableCounts } from "./log_entries.ts";
 import { ROLLBACK, UndoRefused } from "./refusal.ts";
 import type { Schema, SchemaObject } from "./schema.ts";

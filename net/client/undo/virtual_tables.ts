@@ -5,7 +5,7 @@
  */
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { virtualTableOf } from "../../../core/sql_text/virtual_table.ts";
-import { quoteName } from "../../common/value_text.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { ChangedRows } from "./changed_rows.ts";
 import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";

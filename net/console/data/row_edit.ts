@@ -6,7 +6,8 @@ import type { SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { type Cell, CutValue } from "../grid/cell.ts";
 import { cutColumn } from "./cut_columns.ts";
 import type { Condition } from "./row_filter.ts";
-import { quoteName, rowKeyOf, type Table } from "./table_schema.ts";
+import { rowKeyOf, type Table } from "./table_schema.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 
 export interface Row {
   /** The values of the columns returned by `rowKeyOf`. */

@@ -1,5 +1,6 @@
 import type { SqlParameter } from "../../client/mod.ts";
-import { type Affinity, affinityOf, quoteName, type Table } from "./table_schema.ts";
+import { type Affinity, affinityOf, type Table } from "./table_schema.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { FILE_NAME_COLUMNS } from "../grid/cell.ts";
 
 /** Maps each operator's name in the URL to its label. */

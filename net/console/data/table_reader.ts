@@ -10,7 +10,8 @@ import { checkChoices } from "../../../core/sql_text/check_choices.ts";
 import { isLossyText, type Row, rowColumns, selectFromRow, selectValue, toParameter } from "./row_edit.ts";
 import { type Condition, filterConditions, type RowFilter } from "./row_filter.ts";
 import { type Anchor, type PageRequest, pageStatements } from "./row_page.ts";
-import { quoteName, rowKeyOf, type Table, type TableColumn, type TableName } from "./table_schema.ts";
+import { rowKeyOf, type Table, type TableColumn, type TableName } from "./table_schema.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 
 export type ReadRows = (statement: SqlStatement) => Promise<readonly (readonly SqlValue[])[]>;
 

@@ -1,3 +1,4 @@
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 /** Types and helpers for table schemas and row keys. */
 
 export interface TableName {
@@ -45,10 +46,6 @@ export function affinityOf(type: string, isStrict = false): Affinity {
   if (/char|clob|text/i.test(type)) return "text";
   if (type === "" || /blob/i.test(type)) return "none";
   return /real|floa|doub/i.test(type) ? "real" : "numeric";
-}
-
-export function quoteName(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
 }
 
 /** Returns the quoted columns that identify a row, or undefined if there are none, as in a view. */

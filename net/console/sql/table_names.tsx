@@ -1,5 +1,5 @@
 import type { EditorView } from "@codemirror/view";
-import { quoteName } from "../data/table_schema.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { Popover } from "../parts/popover.tsx";
 import type { SqlNames } from "./editor_extensions.ts";
 

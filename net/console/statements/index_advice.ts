@@ -3,7 +3,7 @@ import { foldCase, QUOTED, tokensOf, unquote, WORD } from "../../../core/sql_tex
 import type { SqlStatement } from "../../client/mod.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import type { ReadRows } from "../data/table_reader.ts";
-import { quoteName } from "../data/table_schema.ts";
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { type PlanStep, toPlanSteps } from "../sql/query_plan.ts";
 import { findTableScans, type ScanKey, type TableScan } from "./table_scans.ts";
 

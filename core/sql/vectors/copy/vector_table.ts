@@ -6,7 +6,7 @@ import { fieldsOf } from "../../changes/record_keys.ts";
 import { type EngineStatement, ResultCode, SqliteError, StorageClass } from "../../engine.ts";
 import type { PageSource } from "../../page_source.ts";
 import type { SqlSession } from "../../sql_session.ts";
-import { quoted } from "../../writer/stored_table.ts";
+import { quoteName } from "../../../sql_text/quote_name.ts";
 import type { VectorIndex } from "../vector_index.ts";
 import { ELEMENT_BYTES, toVector, VectorError } from "../vector_values.ts";
 import type { Rowid } from "./vector_codes.ts";
@@ -56,7 +56,7 @@ export function layoutOf(session: SqlSession, index: VectorIndex): TableLayout {
       position: condition === "(1)" && row.columnInteger(2) !== VIRTUAL
         ? Number(row.columnInteger(3))
         : undefined,
-      select: `SELECT ${key}, ${quoted(column)} FROM main.${quoted(table)} NOT INDEXED ` +
+      select: `SELECT ${key}, ${quoteName(column)} FROM main.${quoteName(table)} NOT INDEXED ` +
         `WHERE ${key} BETWEEN ?1 AND ?2 AND ${condition}`,
       dimensions,
     }),

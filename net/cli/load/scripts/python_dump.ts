@@ -2,7 +2,8 @@
  * Rewrites a dump from Python's `iterdump()`, so that its virtual tables have the same form as in sqlite3's
  * `.dump`.
  */
-import { quoteName, quoteText } from "../../../common/value_text.ts";
+import { quoteText } from "../../../common/value_text.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { nameAt, textAt } from "./sql_names.ts";
 import { ENTRY, SHADOW, shadowsOf } from "./shadow_tables.ts";
 import { virtualTableOf } from "../../../../core/sql_text/virtual_table.ts";

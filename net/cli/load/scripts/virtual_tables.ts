@@ -1,5 +1,5 @@
 import type { SqlParameter, SqlStatement, SqlValue } from "../../../client/mod.ts";
-import { quoteName } from "../../../common/value_text.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { FileWriter } from "../../engine/file_writer.ts";
 import { ENTRY, SHADOW, shadowsOf, type VirtualTable } from "./shadow_tables.ts";
 import { nameAt, textAt } from "./sql_names.ts";

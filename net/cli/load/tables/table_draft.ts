@@ -16,7 +16,7 @@ import {
 } from "../../../tabular/row_encoder.ts";
 import { newStagingName } from "../../../tabular/staging_tables.ts";
 import type { Inspection } from "../../../tabular/tabular_types.ts";
-import { quoteName } from "../../../common/value_text.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { FileWriter } from "../../engine/file_writer.ts";
 
 /**

@@ -1,6 +1,7 @@
 import type { SqlValue } from "../../../client/mod.ts";
 import type { ReadRows } from "../table_reader.ts";
-import { affinityOf, type ForeignKey, quoteName } from "../table_schema.ts";
+import { affinityOf, type ForeignKey } from "../table_schema.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 
 export const REFERENCES_MAX = 50;
 /** A search by label scans the table, so it covers only this many rows. A search by key covers all rows. */

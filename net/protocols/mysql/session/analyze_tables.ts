@@ -6,7 +6,7 @@ import { MysqlFailure } from "../failure.ts";
 import { failureOf } from "../failure_codes.ts";
 import { only } from "../sql/client_statement.ts";
 import type { Analysis, NotAnalyzed } from "../sql/forms/maintenance.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
 import { FlushLockHeld } from "../locks/flush_locks.ts";
 import { withinWait } from "./writer_wait.ts";
@@ -42,7 +42,7 @@ function reasonToSkip({ principal, transactions, database }: Deps): string | und
 /** @returns the error message if the analysis failed */
 async function analyze(table: string, deps: Deps): Promise<string | undefined> {
   const { transactions, database, signal } = deps;
-  const sql = `ANALYZE main.${quotedName(table)}`;
+  const sql = `ANALYZE main.${quoteName(table)}`;
   const session = transactions.sessionFor(database);
   const { holdsLock } = session;
   try {

@@ -5,7 +5,7 @@ import { nameOf, tokensOf } from "../../../../core/sql_text/sql_tokens.ts";
 import type { StatementOptions } from "../../../../core/sql_text/statement_options.ts";
 import type { Session } from "../../../server/sessions/session.ts";
 import { type ClientStatement, only, withTableCheck } from "../sql/client_statement.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 
 type Query = <Row extends unknown[]>(
   sql: string,
@@ -63,7 +63,7 @@ async function withSources(query: Query, names: readonly string[]): Promise<Set<
       found.add(name.toLowerCase());
       names = names.concat(
         type === "view"
-          ? await openedBy(query, `SELECT * FROM ${quotedName(name)}`)
+          ? await openedBy(query, `SELECT * FROM ${quoteName(name)}`)
           : [...tokensOf(sql)].map(nameOf),
       );
     }

@@ -7,7 +7,7 @@ import { AS_ROWS } from "../../../../core/base/settings.ts";
 import { MysqlFailure, syntaxFailure } from "../failure.ts";
 import { type DeclaredCollation, declaredCollation } from "../sql/definition/collations.ts";
 import { COLLATION_MARKERS } from "../sql/definition/marker.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { hasTable } from "../tables/table_columns.ts";
 
 /** ALTER DATABASE may omit the name, in which case an option follows the keyword. */
@@ -40,7 +40,7 @@ async function setCollation(node: Sql, database: string, wanted: DeclaredCollati
   for (const [collation, marker] of COLLATION_MARKERS) {
     const isWanted = collation === wanted;
     if (isWanted === await hasTable(node, database, marker)) continue;
-    const view = quotedName(marker);
+    const view = quoteName(marker);
     const sql = isWanted ? `CREATE VIEW IF NOT EXISTS ${view} AS SELECT 1` : `DROP VIEW IF EXISTS ${view}`;
     statements.push({ sql, parameters: [] });
   }

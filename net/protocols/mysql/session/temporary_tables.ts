@@ -4,7 +4,7 @@ import { inMain, type TemporaryNames } from "../../../../core/sql_text/temporary
 import type { EncodedFields, SqlParameters } from "../../../../core/sql/values.ts";
 import { MysqlFailure } from "../failure.ts";
 import { type ClientStatement, only } from "../sql/client_statement.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { KnownTables } from "../tables/known_tables.ts";
 import type { ClientTransactions, ClientTransactionsDeps } from "./client_transactions.ts";
 import { readingThrough } from "./session_schema.ts";
@@ -122,7 +122,7 @@ export class TemporaryTables {
   async #dropRestored(): Promise<void> {
     for (const [type, name] of toRows<[string, string]>((await this.#query(NAMES, [])).bytes)) {
       if (this.has(this.#transactions.database, name)) continue;
-      await this.#query(`DROP ${type === "view" ? "VIEW" : "TABLE"} temp.${quotedName(name)}`, []);
+      await this.#query(`DROP ${type === "view" ? "VIEW" : "TABLE"} temp.${quoteName(name)}`, []);
     }
   }
 
@@ -134,7 +134,7 @@ export class TemporaryTables {
 /** Returns the statement to run while there are discarded tables. Throws before any lock or implicit commit. */
 function avoidingDiscarded(statement: ClientStatement, names: TemporaryNames): ClientStatement {
   const { text, more, alterations, isTemporary } = statement;
-  for (const sql of [text, ...alterations.map(({ table = "" }) => `ALTER TABLE ${quotedName(table)}`)]) {
+  for (const sql of [text, ...alterations.map(({ table = "" }) => `ALTER TABLE ${quoteName(table)}`)]) {
     const verdict = names.check(sql);
     if (verdict.kind === "fail") {
       throw new MysqlFailure(1146, "42S02", `Cannot run the statement: ${verdict.message}`);

@@ -38,11 +38,6 @@ export function quoted(value: string): string {
   return `'${value.includes("'") ? value.replaceAll("'", "''") : value}'`;
 }
 
-/** Quotes a table or column name. */
-export function quotedName(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
-}
-
 /** A regular expression fragment that matches a name with or without backticks. */
 export const NAME = "(?:`(?:[^`]|``)+`|[\\w$\\x80-\\uffff]+)";
 

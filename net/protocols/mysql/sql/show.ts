@@ -3,7 +3,8 @@ import { unsupported } from "../failure.ts";
 import { PREFIX } from "../functions/mysql_functions.ts";
 import { COLLATION_NAMES } from "./definition/collations.ts";
 import { COLLATION_MARKERS } from "./definition/marker.ts";
-import { plainName, quoted, quotedName } from "./literals.ts";
+import { plainName, quoted } from "./literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { ENGINE, EXACT_COLLATION } from "./system_variables.ts";
 import { SERVER_FORMS } from "./show_server.ts";
 import { positionOf } from "./top_level.ts";
@@ -39,7 +40,7 @@ const OF_TABLE = `\\s+(?:FROM|IN)${TABLE}${IN_DATABASE}`;
 const ofTable = ({ table, system, isTemporary }: Named): string =>
   `TABLE_NAME = ${quoted(table)} AND (SELECT 1 FROM ${
     system === undefined
-      ? `${isTemporary ? "temp" : "main"}.${quotedName(table)}`
+      ? `${isTemporary ? "temp" : "main"}.${quoteName(table)}`
       : `information_schema.${system}`
   } LIMIT 0) IS NULL`;
 
@@ -174,7 +175,7 @@ const FORMS: readonly (readonly [head: string, select: (named: Named) => string]
     `TABLES${IN_DATABASE}`,
     (
       { database, isFull },
-    ) => `SELECT TABLE_NAME AS ${quotedName(`Tables_in_${database}`)}${
+    ) => `SELECT TABLE_NAME AS ${quoteName(`Tables_in_${database}`)}${
       isFull ? ", TABLE_TYPE AS Table_type" : ""
     }
         FROM information_schema.TABLES ORDER BY TABLE_NAME`,

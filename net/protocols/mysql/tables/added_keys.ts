@@ -4,7 +4,7 @@ import { PREFIX } from "../functions/mysql_functions.ts";
 import { keyNameOf } from "../sql/definition/names.ts";
 import { indexedExpressions, PREFIX_SUFFIX } from "../sql/definition/prefix_keys.ts";
 import { hasUnicode } from "../sql/expressions/spellings.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import type { TableState } from "../sql/definition/alter_plan.ts";
 
 type Run = (sql: string, parameters?: readonly string[]) => Promise<readonly unknown[][]>;
@@ -27,7 +27,7 @@ export async function duplicateSearches(run: Run, table: TableState): Promise<re
   return (await run(KEYS, [table.name])).map(([index, list]) => {
     const parts: [column: string | null, ignoresCase: number][] = JSON.parse(String(list));
     const expressions = indexedExpressions(table.indexes.find(({ name }) => name === index)?.sql ?? "");
-    const values = parts.map(([column], at) => column === null ? expressions[at]! : quotedName(column));
+    const values = parts.map(([column], at) => column === null ? expressions[at]! : quoteName(column));
     const entry = values.join(" || '-' || ");
     const isUnicode = values.filter((_, at) => parts[at]![1]).map(hasUnicode).join(" OR ");
     const groups = values.map((sql, at) => parts[at]![1] ? `${PREFIX}fold_case(${sql})` : sql);
@@ -50,7 +50,7 @@ export async function requireUniqueKeys(
 ): Promise<void> {
   for (const { key, entry, clauses } of await duplicateSearches(run, table)) {
     if (before.some((each) => each.clauses === clauses)) continue;
-    const [found] = await run(`SELECT substr(${entry}, 1, 64) FROM ${quotedName(table.name)} ${clauses}`);
+    const [found] = await run(`SELECT substr(${entry}, 1, 64) FROM ${quoteName(table.name)} ${clauses}`);
     if (found === undefined) continue;
     throw new MysqlFailure(1062, "23000", `Duplicate entry '${found[0]}' for key '${table.name}.${key}'`);
   }

@@ -18,7 +18,7 @@ import { constraintRenames } from "../sql/definition/constraint_renames.ts";
 import { definitionTokens, isSame } from "../sql/definition/definition_tokens.ts";
 import { eventOf, GUARD } from "../../../../core/sql_text/mysql_triggers.ts";
 import { guardedTimestamps } from "../sql/definition/trigger_guards.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { noteOf } from "../sql/definition/notes.ts";
 import { cannotDrop } from "../sql/definition/table_draft.ts";
 import type { TableAlteration, TableChange } from "../sql/definition/table_change.ts";
@@ -102,8 +102,8 @@ async function requireComputable(run: Run, { name, sql }: TableState): Promise<v
         kind === "GENERATED" && text.includes(FAILING_CALL) && !/\bSTORED\s*$/i.test(text)
       )
     )
-    .map((column) => `count(${quotedName(column.name)})`);
-  if (counts.length > 0) await run(`SELECT ${counts.join(", ")} FROM main.${quotedName(name)}`);
+    .map((column) => `count(${quoteName(column.name)})`);
+  if (counts.length > 0) await run(`SELECT ${counts.join(", ")} FROM main.${quoteName(name)}`);
 }
 
 /** Returns the name that a change gives to a new or renamed column. */
@@ -188,7 +188,7 @@ async function convertValues(
   { column, value }: { readonly column: string; readonly value: string },
   isChecked: boolean,
 ): Promise<void> {
-  const [own, name] = [quotedName(table), quotedName(column)];
+  const [own, name] = [quoteName(table), quoteName(column)];
   const where = `WHERE (${value}) IS NOT ${name} COLLATE BINARY`;
   if ((await run(`SELECT 1 FROM ${own} ${where} LIMIT 1`)).length === 0) return;
   const [cleared] = isChecked ? await run(CLEARED_BY_UPDATE, [table, column]) : [];
@@ -199,7 +199,7 @@ async function convertValues(
     throw new MysqlFailure(1833, "HY000", message);
   }
   const triggers = await run(TRIGGERS, [table]);
-  for (const [trigger] of triggers) await run(`DROP TRIGGER ${quotedName(String(trigger))}`);
+  for (const [trigger] of triggers) await run(`DROP TRIGGER ${quoteName(String(trigger))}`);
   await run(`UPDATE ${own} SET ${name} = ${value} ${where}`);
   for (const [, sql] of triggers) await run(String(sql));
 }

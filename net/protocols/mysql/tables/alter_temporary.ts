@@ -5,7 +5,8 @@ import {
   RENAME_INDEX,
 } from "../../../../core/sql_text/schema_statements.ts";
 import { definitionTokens, isSame } from "../sql/definition/definition_tokens.ts";
-import { quoted, quotedName } from "../sql/literals.ts";
+import { quoted } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 
 export type Value = string | number | null;
 export type Run = (sql: string, parameters?: readonly string[]) => Promise<readonly Value[][]>;
@@ -32,7 +33,7 @@ async function rebuild(
   run: Run,
   [name = "", definition = "", sources = ""]: readonly string[],
 ): ReturnType<Run> {
-  const [table, copy] = [`temp.${quotedName(name)}`, `temp.${quotedName(`${name}~`)}`];
+  const [table, copy] = [`temp.${quoteName(name)}`, `temp.${quoteName(`${name}~`)}`];
   const dependents = await run(DEPENDENTS, [name]);
   const keepsCounter = /\bAUTOINCREMENT\b/i.test(definition) && (await run(HAS_COUNTERS)).length > 0;
   const counters = keepsCounter
@@ -48,10 +49,10 @@ async function rebuild(
   const stored = await run("SELECT name FROM pragma_table_info(?1, 'temp')", [name]);
   const copied = (JSON.parse(sources) as ColumnSource[])
     .filter(([column]) => stored.some(([each]) => isSame(String(each), column)));
-  const columns = copied.map(([column]) => quotedName(column)).join() || "_rowid_";
+  const columns = copied.map(([column]) => quoteName(column)).join() || "_rowid_";
   const values =
     copied.map(([, from, value]) =>
-      from !== null ? quotedName(from) : typeof value === "string" ? quoted(value) : value
+      from !== null ? quoteName(from) : typeof value === "string" ? quoted(value) : value
     ).join() || "NULL";
   await run(`INSERT OR ABORT INTO ${table} (${columns}) SELECT ${values} FROM ${copy}`);
   for (const [sql] of dependents) await run(String(sql));
@@ -60,9 +61,9 @@ async function rebuild(
 
 async function renameIndex(run: Run, [from = "", to = ""]: readonly string[]): ReturnType<Run> {
   const [row] = await run("SELECT sql FROM sqlite_temp_schema WHERE type = 'index' AND name = ?1", [from]);
-  await run(`DROP INDEX temp.${quotedName(from)}`);
+  await run(`DROP INDEX temp.${quoteName(from)}`);
   const sql = String(row![0]);
   const tokens = definitionTokens(sql);
   const { start, end } = tokens[tokens.findIndex(({ word }) => word === "INDEX") + 1]!;
-  return await run(`${sql.slice(0, start)}temp.${quotedName(to)}${sql.slice(end)}`);
+  return await run(`${sql.slice(0, start)}temp.${quoteName(to)}${sql.slice(end)}`);
 }

@@ -2,7 +2,7 @@
 import { NodeError } from "../../../../core/base/errors.ts";
 import type { Sql } from "../../../../core/service/sql.ts";
 import { FREE_BYTES } from "../sql/server_tables.ts";
-import { quotedName } from "../sql/literals.ts";
+import { quoteName } from "../../../../core/sql_text/quote_name.ts";
 import { rowsOf } from "./table_columns.ts";
 
 /** As for tables that share a tablespace in MySQL, `freeBytes` is the free space of the whole file. */
@@ -77,8 +77,8 @@ function sampleText(
   hasRowid: boolean,
   columns: readonly (readonly [string, number])[],
 ): string {
-  const table = `main.${quotedName(name)}`;
-  const bytes = (column: string): string => `coalesce(octet_length(${quotedName(column)}), 0)`;
+  const table = `main.${quoteName(name)}`;
+  const bytes = (column: string): string => `coalesce(octet_length(${quoteName(column)}), 0)`;
   const inRow = columns.map(([column]) => ` + ${bytes(column)}`);
   const inIndexes = columns.filter(([, count]) => count > 0)
     .map(([column, count]) => ` + ${count} * (${bytes(column)} + ${OVERHEAD_BYTES})`);

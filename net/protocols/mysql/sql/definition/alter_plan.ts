@@ -1,7 +1,8 @@
 /** Plans the SQLite statements that carry out an ALTER TABLE. */
 import { REDEFINE_TABLE, RENAME_INDEX } from "../../../../../core/sql_text/schema_statements.ts";
 import { MysqlFailure } from "../../failure.ts";
-import { quoted, quotedName } from "../literals.ts";
+import { quoted } from "../literals.ts";
+import { quoteName } from "../../../../../core/sql_text/quote_name.ts";
 import { definitionTokens, isSame, partsOf, textOf } from "./definition_tokens.ts";
 import { finds, freeName, keyNameOf, nowFor, ownName, timestampTrigger } from "./names.ts";
 import { hasMarker } from "./marker.ts";
@@ -135,7 +136,7 @@ class Plan {
     for (const { name, columns } of this.#references) {
       const keys = [this.#draft.primaryColumns, ...this.#indexes.map((index) => index.columns)];
       if (keys.some((key) => finds(key, columns))) continue;
-      const parts = columns.map((column) => ({ column, text: quotedName(column) }));
+      const parts = columns.map((column) => ({ column, text: quoteName(column) }));
       const taken = this.#indexes.map((index) => keyNameOf(this.#state.name, index.name));
       const own = name === undefined ? undefined : freeName(name, taken);
       this.#addKey({ isUnique: false, name: own, columns: parts, condition: "" }, false);
@@ -162,7 +163,7 @@ class Plan {
     });
     for (const index of old) {
       if (!this.#prefixIndexes.includes(index)) {
-        this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
+        this.#before.push(plain(`DROP INDEX ${quoteName(index.name)}`));
       }
     }
   }
@@ -174,7 +175,7 @@ class Plan {
       index.isUnique && index.columns.length === 1 && isSame(index.columns[0] ?? "", name)
     );
     if (isUnique && !isThere) {
-      const columns = [{ column: name, text: quotedName(name) }];
+      const columns = [{ column: name, text: quoteName(name) }];
       this.#addKey({ isUnique, name: undefined, columns, condition: "" }, false);
     }
     const didKeep = this.#keepers.some((keeper) => isSame(keeper, name));
@@ -193,7 +194,7 @@ class Plan {
 
   #stopKeeping(column: string): void {
     this.#keepers = this.#keepers.filter((keeper) => !isSame(keeper, column));
-    this.#before.push(plain(`DROP TRIGGER ${quotedName(ownName(this.#state.name, column))}`));
+    this.#before.push(plain(`DROP TRIGGER ${quoteName(ownName(this.#state.name, column))}`));
   }
 
   /** Drops a column and recreates its indexes without it. */
@@ -202,7 +203,7 @@ class Plan {
     if (this.#keepers.some((keeper) => isSame(keeper, name))) this.#stopKeeping(name);
     for (const index of this.#indexes) {
       if (index.sql === undefined || !index.columns.some((column) => isSame(column ?? "", name))) continue;
-      this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
+      this.#before.push(plain(`DROP INDEX ${quoteName(index.name)}`));
       const rest = index.columns.filter((column) => !isSame(column ?? "", name));
       this.#indexes = this.#indexes.flatMap((each) =>
         each !== index
@@ -234,8 +235,8 @@ class Plan {
     }
     const index = ownName(table, key);
     const list = columns.map(({ text }) => text).join(", ");
-    const sql = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quotedName(index)} ON ${
-      quotedName(table)
+    const sql = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quoteName(index)} ON ${
+      quoteName(table)
     } ${note}(${list})${condition}`;
     this.#after.push(plain(sql));
     const names = columns.map(({ column }) => column ?? null);
@@ -261,7 +262,7 @@ class Plan {
     const index = this.#keyAt(name);
     if (index === undefined || index.sql === undefined) return this.#dropUnique(name, index);
     this.#indexes = this.#indexes.filter((each) => each !== index);
-    this.#before.push(plain(`DROP INDEX ${quotedName(index.name)}`));
+    this.#before.push(plain(`DROP INDEX ${quoteName(index.name)}`));
     return true;
   }
 
@@ -328,7 +329,7 @@ class Plan {
     if (name === to) return;
     this.#settlePrefixes();
     this.#last.push({
-      ...plain(`ALTER TABLE ${quotedName(name)} RENAME TO ${quotedName(to)}`),
+      ...plain(`ALTER TABLE ${quoteName(name)} RENAME TO ${quoteName(to)}`),
       renamesTable: true,
     });
     const keepers = this.#draft.columns.filter((column) =>
@@ -336,7 +337,7 @@ class Plan {
     );
     for (const column of keepers) {
       this.#last.push(
-        plain(`DROP TRIGGER ${quotedName(ownName(name, column.name))}`),
+        plain(`DROP TRIGGER ${quoteName(ownName(name, column.name))}`),
         plain(timestampTrigger(to, column.name, this.#now(column.type))),
       );
     }
@@ -357,7 +358,7 @@ class Plan {
     this.#last.push(
       plain(`DELETE FROM main.sqlite_sequence WHERE name = ${quoted(name)} COLLATE NOCASE`),
       plain(`INSERT INTO main.sqlite_sequence (name, seq)
-        SELECT ${quoted(name)}, max(${next - 1n}, coalesce(max(_rowid_), 0)) FROM ${quotedName(name)}`),
+        SELECT ${quoted(name)}, max(${next - 1n}, coalesce(max(_rowid_), 0)) FROM ${quoteName(name)}`),
     );
   }
 }
@@ -374,7 +375,7 @@ function withoutColumn({ name: index, sql = "", columns, isUnique }: IndexState,
   const rest = partsOf(list.inner!).filter((_, at) => !isSame(columns[at] ?? "", name));
   const texts = rest.map((part) => textOf(sql, part));
   // The statement may have renamed the index, so its stored name is not used.
-  const head = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quotedName(index)}`;
+  const head = `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quoteName(index)}`;
   const on = sql.slice(tokens.find(({ word }) => word === "ON")!.start, list.start);
   return `${head} ${on}(${texts.join(", ")})${sql.slice(list.end)}`;
 }

@@ -1,6 +1,6 @@
 /** Plans column renames. SQLite propagates them to indexes, checks and the foreign keys of other tables. */
 import { MysqlFailure } from "../../failure.ts";
-import { quotedName } from "../literals.ts";
+import { quoteName } from "../../../../../core/sql_text/quote_name.ts";
 import type { TableState } from "./alter_plan.ts";
 import { isSame } from "./definition_tokens.ts";
 import { hasMarker } from "./marker.ts";
@@ -30,9 +30,9 @@ export function withColumnNames(state: TableState, changes: readonly TableChange
     const from = present.get(former.toLowerCase())!;
     const [keeper] = state.triggers.filter((trigger) => isSame(trigger, ownName(state.name, former)));
     const isFinal = !to.endsWith("~");
-    if (keeper !== undefined && from === former) statements.push(`DROP TRIGGER ${quotedName(keeper)}`);
+    if (keeper !== undefined && from === former) statements.push(`DROP TRIGGER ${quoteName(keeper)}`);
     statements.push(
-      `ALTER TABLE ${quotedName(state.name)} RENAME COLUMN ${quotedName(from)} TO ${quotedName(to)}`,
+      `ALTER TABLE ${quoteName(state.name)} RENAME COLUMN ${quoteName(from)} TO ${quoteName(to)}`,
     );
     if (keeper !== undefined && isFinal) {
       const { type } = table.columns.find(({ name }) => isSame(name, former))!;

@@ -2,7 +2,7 @@
 import type { ColumnSource } from "../../../../../core/sql_text/schema_statements.ts";
 import { tokensOf, unquote } from "../../../../../core/sql_text/sql_tokens.ts";
 import { MysqlFailure, syntaxFailure } from "../../failure.ts";
-import { quotedName } from "../literals.ts";
+import { quoteName } from "../../../../../core/sql_text/quote_name.ts";
 import { isSame, withoutTable } from "./definition_tokens.ts";
 import { fillOf, isOfType } from "./implied_values.ts";
 import { collateClause, collationOfColumn, type DeclaredCollation, isText } from "./collations.ts";
@@ -371,7 +371,7 @@ function keyOf(constraint: ConstraintText, columns: readonly string[]): Constrai
     throw syntaxFailure(`Cannot change the columns of ${constraint.text}`);
   }
   const start = constraint.kind === "PRIMARY" ? "PRIMARY KEY" : "UNIQUE";
-  return { ...constraint, columns, text: `${start} (${columns.map(quotedName).join(", ")})` };
+  return { ...constraint, columns, text: `${start} (${columns.map(quoteName).join(", ")})` };
 }
 
 export function unknownColumn(name: string, table: string): MysqlFailure {

@@ -1,6 +1,6 @@
 /** Parses a table definition stored by SQLite into its parts, and reassembles it. */
 import { unquote } from "../../../../../core/sql_text/sql_tokens.ts";
-import { quotedName } from "../literals.ts";
+import { quoteName } from "../../../../../core/sql_text/quote_name.ts";
 import { type DefinitionToken, definitionTokens, partsOf, textOf } from "./definition_tokens.ts";
 import { formerNamesAt, formerNamesText } from "./former_names.ts";
 import { noteOf, optionsNote } from "./notes.ts";
@@ -142,7 +142,7 @@ export function allParts(
 /** Returns the part of CREATE TABLE that follows the table name. */
 export function definitionOf({ columns, constraints, options, comment }: TableText): string {
   const own = columns.map(({ name, type, parts, comment }) =>
-    [quotedName(name), optionsNote({ comment }) + type, ...parts.map(partText)].filter((text) => text !== "")
+    [quoteName(name), optionsNote({ comment }) + type, ...parts.map(partText)].filter((text) => text !== "")
       .join(" ")
   );
   const list = [...own, ...constraints.map(partText)].join(",\n");
@@ -150,6 +150,6 @@ export function definitionOf({ columns, constraints, options, comment }: TableTe
 }
 
 export function partText({ name, text, formerNames }: Part): string {
-  return (name === undefined ? text : `CONSTRAINT ${quotedName(name)} ${text}`) +
+  return (name === undefined ? text : `CONSTRAINT ${quoteName(name)} ${text}`) +
     formerNamesText(formerNames);
 }

@@ -4,7 +4,8 @@ import { PREFIX } from "../../functions/mysql_functions.ts";
 import { listOf } from "../grammar/clauses.ts";
 import type { Token } from "../grammar/statement.ts";
 import { tableNameAt } from "../grammar/tables.ts";
-import { plainName, quoted, quotedName, toBinary, toText } from "../literals.ts";
+import { plainName, quoted, toBinary, toText } from "../literals.ts";
+import { quoteName } from "../../../../../core/sql_text/quote_name.ts";
 import { FREE_BYTES } from "../server_tables.ts";
 import type { SqlWriter } from "../sql_writer.ts";
 
@@ -115,10 +116,10 @@ export function checksum(writer: SqlWriter, tokens: Tokens): void {
   const rows = tablesOf(writer, tokens).map(({ title, token }) => {
     const { columns } = writer.existingTable({ database: databaseOf(tokens), table: token });
     const row = columns.filter(({ isGenerated }) => !isGenerated).map(({ name }) =>
-      `quote(${quotedName(toBinary(name))})`
+      `quote(${quoteName(toBinary(name))})`
     ).join(" || ',' || ");
     return `SELECT ${title} AS "Table", coalesce(sum(${PREFIX}crc32(${row})), 0) & 4294967295 AS "Checksum"
-      FROM ${writer.schemaOf(databaseOf(tokens), token)}.${quotedName(plainName(token.text))}`;
+      FROM ${writer.schemaOf(databaseOf(tokens), token)}.${quoteName(plainName(token.text))}`;
   });
   writer.add(rows.join(" UNION ALL "));
 }

@@ -4,6 +4,7 @@
  */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { toRows } from "../../base/settings.ts";
 import type { View } from "../../pages/database.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
@@ -245,7 +246,7 @@ function slowExecutor(stepMs = 10) {
         clock.advance(stepMs);
         return clock.nowMs();
       },
-      wallMs: () => clock.wallMs(),
+      wallMs: () => Math.floor(clock.wallMs()),
       after: (delayMs, callback) => clock.after(delayMs, callback),
     },
     random: new SeededRandom(1),
@@ -308,4 +309,56 @@ Deno.test("batch results include the elapsed time", async () => {
   const [results] = responses;
   ok(results?.kind === "write_results" && results.bodies.length === 1, JSON.stringify(results));
   strictEqual(results.runMs, clock.nowMs() - before - 10, "the time spans the first and last clock reads");
+});
+
+/** Runs a batch on a clock that only reading advances. Returns its outcomes, its duration and the stored rows. */
+async function runTimed(...writes: (readonly [rowCount: number, runMsMax: number])[]) {
+  const { responses, clock, core, updates } = slowExecutor(0.25);
+  let batchNumber = 0;
+  const run = async (...requests: (readonly [sql: string, runMsMax: number])[]) => {
+    const isNew = ++batchNumber === 1;
+    await core.handle({
+      ...{ kind: "write", jobId: 1, databaseId: 1, batchNumber, isNew, updates: isNew ? updates : [] },
+      requests: requests.map(([sql, runMsMax]) => (
+        {
+          kind: "execute",
+          statements: [{ sql, parameters: [] }],
+          format: "json",
+          rowShape: "arrays",
+          runMsMax,
+        }
+      )),
+    });
+    const results = responses.pop();
+    ok(results?.kind === "write_results", JSON.stringify(results));
+    return { outcomes: unpackResponses(results.responses), unfinished: results.unfinished };
+  };
+  await run(["CREATE TABLE t (n)", 1_000]);
+  const insert = (count: number) =>
+    `INSERT INTO t WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT ${count}) SELECT count(*) FROM c`;
+  const startMs = clock.nowMs();
+  const { outcomes, unfinished } = await run(...writes.map(([count, ms]) => [insert(count), ms] as const));
+  const ms = clock.nowMs() - startMs;
+  const [deleted] = (await run(["DELETE FROM t RETURNING n", 1_000])).outcomes;
+  ok(deleted?.ok);
+  const stored = toRows<[number]>(deleted.value.bytes).flat();
+  return { outcomes: outcomes.map((each) => each.ok ? "ok" : each.error.code), unfinished, ms, stored };
+}
+
+const ENDLESS = 1e12;
+
+Deno.test("a write does not start after its deadline, although its batch began before it (promise 5)", async () => {
+  const { outcomes, stored } = await runTimed([ENDLESS, 40], [1, 30], [2, 1_000]);
+  deepStrictEqual([outcomes, stored], [["statement_timeout", "timeout", "ok"], [2]]);
+});
+
+Deno.test("a slow batch returns the writes that have not started", async () => {
+  const { outcomes, unfinished, stored } = await runTimed([ENDLESS, 150], [1, 1_000], [2, 1_000]);
+  deepStrictEqual([outcomes, unfinished, stored], [["statement_timeout"], [1, 2], []]);
+});
+
+Deno.test("a long write gives way, so that an earlier one of its batch commits before its deadline", async () => {
+  const { outcomes, unfinished, ms, stored } = await runTimed([1, 60], [ENDLESS, 500], [2, 500]);
+  deepStrictEqual([outcomes, unfinished, stored], [["ok"], [1, 2], [1]]);
+  ok(ms < 60, `${ms} ms`);
 });

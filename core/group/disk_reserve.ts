@@ -5,8 +5,6 @@ import type { Clock, Disk, EventSink } from "../base/ports.ts";
 const RESERVE_PATH = "reserve";
 /** Interval between checks for free space while the disk is full. */
 const TRY_MS = 1_000;
-/** Long enough to checkpoint and delete the history. */
-const SHORT_MS = 10_000;
 /**
  * The fraction of a full disk's remaining space that one write may use. The rest is for votes, membership
  * changes and checkpoints that shorten the log.
@@ -44,7 +42,6 @@ export class DiskReserve {
   #isFull = false;
   #triedMs = -Infinity;
   #waiting: (() => void)[] = [];
-  #refusedMs = -Infinity;
   #measured = { nowMs: -Infinity, untilPosition: 0 };
   /** The log position up to which the last measurement guarantees space for a checkpoint. */
   #safePosition: LogPosition = 0;
@@ -73,11 +70,6 @@ export class DiskReserve {
   /** Whether new writes must be rejected. */
   get isFull(): boolean {
     return this.#isFull;
-  }
-
-  /** Whether the disk is full, or a large write has just been rejected. Its retry needs the history's space. */
-  get isShort(): boolean {
-    return this.#isFull || this.#deps.clock.nowMs() - this.#refusedMs < SHORT_MS;
   }
 
   /** Marks the disk as full and deletes the reserve file. Returns whether that freed any space. */
@@ -133,9 +125,7 @@ export class DiskReserve {
    */
   missingForCheckpoint(bytes: number, addedBytes: number): number {
     const isSmall = bytes + addedBytes <= (1 - CHECKPOINT_SHARE) * this.#deps.bytes;
-    const missing = isSmall || this.#isFull ? 0 : Math.max(0, bytes + addedBytes - this.#headroom());
-    if (missing > 0) this.#refusedMs = this.#deps.clock.nowMs();
-    return missing;
+    return isSmall || this.#isFull ? 0 : Math.max(0, bytes + addedBytes - this.#headroom());
   }
 
   /** Marks the disk as full if a checkpoint may soon lack space. Call after every append. */

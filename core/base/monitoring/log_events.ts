@@ -94,6 +94,7 @@ const STORAGE = {
   problem_resolved: ["info", "A health check passes again."],
   disk_full: ["error", "The disk is full, so the node rejects writes."],
   disk_has_room: ["info", "The disk has free space again."],
+  history_shortened: ["warn", "The disk has too little space, so the oldest history is discarded early."],
   log_append_stalled: ["warn", "The node is temporarily unable to append to its Raft log."],
   log_append_resumed: ["debug", "The node appends to its Raft log again."],
   log_undo_failed: ["error", "The node could not remove the remains of a failed append from its Raft log."],

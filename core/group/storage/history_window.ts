@@ -1,5 +1,5 @@
 import type { LogIndex, LogPosition, Milliseconds } from "../../base/ids.ts";
-import type { Clock } from "../../base/ports.ts";
+import type { Clock, EventSink } from "../../base/ports.ts";
 import type { Log } from "../../log/log.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { HistoryLimit } from "../../service/cluster.ts";
@@ -7,6 +7,7 @@ import type { DiskReserve } from "../disk_reserve.ts";
 
 export interface HistoryWindowDeps {
   readonly clock: Clock;
+  readonly events: EventSink;
   readonly log: Log;
   readonly store: PageStore;
   readonly reserve: DiskReserve;
@@ -25,6 +26,10 @@ const STEP_MS_MIN = 1_000;
 const STEP_MS_MAX = 300_000;
 /** The disk is measured again when the log has grown by this fraction of the history's space. */
 const MEASURED_SHARE = 1 / 16;
+/** A full disk is measured at this interval instead, because the log then hardly grows. */
+const FULL_MEASURE_MS = 1_000;
+/** The minimum interval between events, because a small disk shortens the history with every segment. */
+const REPORT_MS = 60_000;
 
 /** Decides from which index all databases stay readable. The oldest history goes first. */
 export class HistoryWindow {
@@ -34,6 +39,9 @@ export class HistoryWindow {
   #steppedMs = -Infinity;
   #diskBytes = Infinity;
   #measuredAt: LogPosition = -Infinity;
+  /** When a full disk was last measured, or -Infinity if the disk has had space since. */
+  #measuredFullMs = -Infinity;
+  #reportedMs = -Infinity;
   /** The limit that last moved the window. */
   limit: HistoryLimit = "retain";
 
@@ -44,7 +52,7 @@ export class HistoryWindow {
 
   /** The size to which the disk limits the Raft log, unless a consumer or another node needs more. */
   get diskBytes(): number {
-    return this.#deps.reserve.isShort && this.#deps.retainMs > 0 ? 0 : this.#diskBytes;
+    return this.#diskBytes;
   }
 
   /** Call on every tick. */
@@ -60,6 +68,15 @@ export class HistoryWindow {
     if (from <= this.#from) return;
     this.limit = this.#byTime >= bySpace ? "retain" : bytes === diskBytes ? "disk" : "log_bytes";
     store.retainFrom(this.#from = from);
+    if (this.limit === "disk") this.#report();
+  }
+
+  #report(): void {
+    const { clock, events } = this.#deps;
+    if (clock.nowMs() - this.#reportedMs < REPORT_MS) return;
+    this.#reportedMs = clock.nowMs();
+    const advice = "free some disk space, or the oldest changes can no longer be undone";
+    events.event("history_shortened", { from: this.#from, bytes: Math.floor(this.#diskBytes), advice });
   }
 
   #step(): void {
@@ -72,10 +89,13 @@ export class HistoryWindow {
   }
 
   #measure(): void {
-    const { log, reserve, logBytesMax } = this.#deps;
-    if (reserve.isShort) return void (this.#measuredAt = -Infinity);
-    const grownBytes = log.endPosition - this.#measuredAt;
-    if (grownBytes <= Math.min(logBytesMax, this.#diskBytes) * MEASURED_SHARE) return;
+    const { clock, log, reserve, logBytesMax } = this.#deps;
+    const isDue = reserve.isFull
+      ? clock.nowMs() - this.#measuredFullMs >= FULL_MEASURE_MS
+      : this.#measuredFullMs > -Infinity ||
+        log.endPosition - this.#measuredAt > Math.min(logBytesMax, this.#diskBytes) * MEASURED_SHARE;
+    if (!isDue) return;
+    this.#measuredFullMs = reserve.isFull ? clock.nowMs() : -Infinity;
     this.#measuredAt = log.endPosition;
     this.#diskBytes = Math.max(0, log.bytes + reserve.unclaimedBytes()) * HISTORY_SHARE;
   }

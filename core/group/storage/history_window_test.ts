@@ -1,5 +1,5 @@
 /** How history gives way to the log's limit, to a small disk and to time. */
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { NodeCluster, type NodeTuning } from "../../../tests/support/node_cluster.ts";
 import { LIMITS } from "../../base/limits.ts";
 
@@ -87,10 +87,10 @@ Deno.test("a small disk shortens the history instead of rejecting a write", asyn
 
 Deno.test("a disk that fills suddenly gives up the retained history before a consumer's", async () => {
   await using scene = await start(1, { logBytesMax: 16 * MIB });
-  for (let count = 0; count < 100; count++) await scene.write();
+  for (let count = 0; count < 55; count++) await scene.write();
   const held = await scene.write();
   scene.store.holdHistory(() => held);
-  await scene.write();
+  for (let count = 0; count < 46; count++) await scene.write();
   const { disk } = scene.cluster.member(1);
   disk.capacityBytes = disk.usedBytes - MIB;
   scene.reserve.release();
@@ -118,4 +118,31 @@ Deno.test("a quiet log expires within an hour after the history, even if a node 
   strictEqual(isOnDisk(1, "marker of a customer"), false);
   await cluster.boot(3);
   deepStrictEqual(await cluster.rows(3, "SELECT * FROM t"), [[1, 2]]);
+});
+
+Deno.test("a write that does not fit on the disk discards no history", async () => {
+  await using scene = await start(1, { logBytesMax: 16 * MIB });
+  for (let count = 0; count < 60; count++) await scene.write();
+  const before = scene.historyFrom();
+  const { disk } = scene.cluster.member(1);
+  disk.capacityBytes = disk.usedBytes + 9 * MIB;
+  const large = "INSERT INTO t SELECT NULL, randomblob(1000000) FROM json_each('[1, 2, 3, 4, 5, 6, 7]')";
+  await rejects(scene.write(large), { code: "disk_full" });
+  await scene.cluster.advance(15_000, 100);
+  deepStrictEqual([scene.historyFrom(), scene.window.limit], [before, "retain"]);
+  ok(!scene.cluster.events.some(({ name }) => name === "history_shortened"));
+});
+
+Deno.test("a full disk discards only the oldest history, and the node logs that", async () => {
+  await using scene = await start(1, { logBytesMax: 16 * MIB });
+  for (let count = 0; count < 140; count++) await scene.write();
+  const before = scene.historyFrom();
+  const { disk } = scene.cluster.member(1);
+  disk.capacityBytes = disk.usedBytes;
+  scene.reserve.release();
+  await scene.cluster.until(() => !scene.reserve.isFull);
+  await scene.cluster.advance(5_000);
+  ok(scene.historyFrom() > before);
+  ok(scene.store.publishedIndex - scene.historyFrom() >= 40, `from ${scene.historyFrom()}`);
+  strictEqual(scene.cluster.events.filter(({ name }) => name === "history_shortened").length, 1);
 });

@@ -29,7 +29,7 @@ export async function rollBack(
   const { index, shows, keptAs } = await deps.keyed.run(
     { database: name, idempotencyKey, request, timeoutMs },
     (commit) => {
-      const finish = isPaused ? withState(commit, () => "paused") : commit;
+      const finish = withState(commit, () => isPaused ? "paused" : "kept");
       return swap(deps, name, options, (call, facts) => finish(call, { ...facts, keptAs: keepAs }));
     },
   );

@@ -190,7 +190,7 @@ export interface RollbackOptions {
    * taken, unless it belongs to the rollback target.
    */
   readonly keepAs: string;
-  /** Whether to leave the resulting database paused. */
+  /** Whether to pause the resulting database. By default, it is paused if the replaced one was. */
   readonly isPaused?: boolean | undefined;
   /** Whether `keepAs` was generated automatically. If so, a retry may pass a different `keepAs`. */
   readonly isNameGenerated?: boolean | undefined;

@@ -91,7 +91,7 @@ Deno.test("a resume that never commits leaves the database paused", async () => 
   await cluster.until(() => store.find("copy")!.tipState === "paused");
 });
 
-Deno.test("a rollback is live unless it is asked to pause, and names the timers that are due", async () => {
+Deno.test("a rollback keeps its database's state unless it is asked to pause, and names the timers that are due", async () => {
   await using scene = await start(1);
   const { cluster, client, db, index } = scene;
   strictEqual(await scene.rowsAfterTimer("main"), 0);
@@ -99,8 +99,14 @@ Deno.test("a rollback is live unless it is asked to pause, and names the timers 
   strictEqual(await scene.rowsAfterTimer("main"), 1);
   deepStrictEqual(await scene.paused(), ["main", "old"]);
   await cluster.finish(db.branch("fixed"));
-  await cluster.finish(db.rollback({ to: "fixed", keepAs: "older" }));
-  deepStrictEqual(await scene.paused(), ["old", "older"]);
+  const asOf = (await cluster.finish(db.execute("INSERT INTO basket VALUES (2)"))).index;
+  for (const [keepAs, target] of [["p1", { asOf }], ["p2", { to: "p1" }]] as const) {
+    strictEqual((await cluster.finish(db.rollback({ ...target, keepAs }))).paused, true);
+    strictEqual(await scene.rowsAfterTimer("main"), 2);
+  }
+  await cluster.finish(db.resume());
+  strictEqual((await cluster.finish(db.rollback({ to: "fixed", keepAs: "older" }))).paused, undefined);
+  deepStrictEqual(await scene.paused(), ["old", "older", "p2"]);
   strictEqual(await scene.rowsAfterTimer("main"), 0);
 
   const context = { ...capturedContext(), client };

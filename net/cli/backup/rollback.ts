@@ -94,8 +94,11 @@ a time. If the time is only in the archive, each gets its own last archived stat
         undo.push({ name, target: { to: result.keptAs } });
         print(explain({ name, target }, urls.join(), result, isJoint));
         noteCorruptFiles(result.damagedFiles, output);
-        if (paused) notePaused(name, context);
-        const advice = paused ? "they run when you resume it" : "to stop them, roll back again with --paused";
+        const isPaused = paused || result.paused === true;
+        if (isPaused) notePaused(name, context);
+        const advice = isPaused
+          ? "they run when you resume it"
+          : "to stop them, roll back again with --paused";
         await noteDueTimers(name, result.index, advice, context);
         if (isJoint && result.shows?.source === "archive") output.stderr(archiveWarning(name));
       }

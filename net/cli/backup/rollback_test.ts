@@ -16,11 +16,18 @@ async function run(command: string, line: string) {
     }
     asked.push(request.json ?? request.method);
     const shows = request.json?.to ? null : { time: "2025-12-20T09:59:58.120Z", index: 7, source: "log" };
-    return answer({ index: 12, kept_as: request.json?.keep_as ?? "shop-undone", shows, damaged_files: [] });
+    return answer({
+      index: 12,
+      kept_as: request.json?.keep_as ?? "shop-undone",
+      shows,
+      damaged_files: [],
+      ...request.json?.to === "paused" && { paused: true },
+    });
   };
   const context = capturedContext({});
   const code = await runCommandLine([command, "--url", node.url, ...line.split(" ")], context);
-  return { code, asked, out: context.output.out.replaceAll(node.url, "URL") };
+  const { out, err } = context.output;
+  return { code, asked, out: out.replaceAll(node.url, "URL"), ...err.includes("is paused") && { err } };
 }
 
 Deno.test("rollback reports the result and how to compare, undo and discard", async () => {
@@ -59,4 +66,11 @@ Deno.test("a future time is rejected, because nodes would treat it as the presen
   ) {
     assert.deepEqual(await run(command, line), { code: 2, asked: [], out: "" });
   }
+});
+
+Deno.test("rollback says that the database is still paused, and how to resume it", async () => {
+  assert.match(
+    (await run("rollback", "shop --to paused")).err!,
+    /shop is paused.*\n.*walraft resume shop --url/,
+  );
 });

@@ -63,7 +63,7 @@ export type RollbackOptions = RollbackTarget & CallOptions & {
    * with the time in UTC.
    */
   readonly keepAs?: string;
-  /** Whether to leave the database paused, so that no overdue timer runs before `resume()`. */
+  /** Whether to pause the database, so that no overdue timer runs before `resume()`. A paused one stays paused. */
   readonly paused?: boolean;
 };
 
@@ -72,6 +72,8 @@ export interface RollbackResult extends Pick<RestoreAsOfResult, "index" | "damag
   readonly keptAs: string;
   /** The last change that the database now includes. It is undefined if the rollback used the `to` option. */
   readonly shows: RestoreAsOfResult["shows"] | undefined;
+  /** Present if the database is paused. See `resume()`. */
+  readonly paused?: true;
 }
 
 export interface HistoryOptions extends CallOptions {
@@ -127,6 +129,7 @@ export function toRollbackResult(response: Response): RollbackResult {
     keptAs: response.kept_as as string,
     shows: response.shows === null ? undefined : toPastPointInTime(response.shows as PointInTimeResponse),
     damagedFiles: response.damaged_files as string[],
+    ...response.paused === true && { paused: true },
   };
 }
 

@@ -96,11 +96,14 @@ export async function rollback(exchange: Exchange): Promise<HttpResponse> {
         timeoutMs,
       };
       const { index, shows, keptAs = keepAs } = await exchange.copyingNode.rollback(database, options);
+      // The rollback has committed, so this call must not fail the request.
+      const described = await exchange.node.describeDatabase(database).catch(() => undefined);
       const response: ResponseBody<"RollbackAnswer"> = {
         index,
         kept_as: keptAs,
         shows: shows === undefined ? null : describePointInTime(shows),
         damaged_files: [...shows?.damaged ?? []],
+        ...described?.isPaused && { paused: true },
       };
       return exchange.respond(200, response, index);
     } catch (error) {

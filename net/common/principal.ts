@@ -5,6 +5,7 @@ import type { Milliseconds } from "../../core/base/ids.ts";
 import { LIMITS } from "../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../core/base/settings.ts";
 import type { TenantTemplate } from "./identity_provider.ts";
+import { originalOf } from "../../core/base/names/undone_name.ts";
 import { matches } from "../../core/base/names/name_pattern.ts";
 
 /**
@@ -83,9 +84,23 @@ export const ADMIN: Principal = { id: "admin", role: "admin", grants: [] };
 
 export function may({ role, grants }: Principal, right: Right, database: string): boolean {
   if (role === "admin") return true;
-  if (database === SETTINGS_DATABASE) return false;
   const needed = PERMISSIONS.indexOf(right);
-  return grants.some((grant) => rankOf(grant) >= needed && matches(grant.database, database));
+  return covers(grants, (grant) => rankOf(grant) >= needed, database);
+}
+
+/**
+ * Whether one of the grants that `suffices` selects applies to the database. The user did not choose the name of a
+ * rollback copy, so a pattern covers it only if such a grant also covers its original.
+ */
+function covers(grants: readonly Grant[], suffices: (grant: Grant) => boolean, database: string): boolean {
+  if (database === SETTINGS_DATABASE) return false;
+  if (grants.some((grant) => grant.database === database && suffices(grant))) return true;
+  if (!grants.some((grant) => suffices(grant) && matches(grant.database, database))) return false;
+  const original = originalOf(database);
+  if (original === undefined) return true;
+  // Only a pattern that ends in an asterisk covers every name with a certain start.
+  const possible = original.mayBeTruncated ? grants.filter((grant) => grant.database.endsWith("*")) : grants;
+  return covers(possible, suffices, original.name);
 }
 
 /** Returns the index of the grant's permission in `PERMISSIONS`, or -1 for `call`. */
@@ -96,19 +111,17 @@ export function rankOf({ right }: Pick<Grant, "right">): number {
 /** Whether the principal may run a module's procedures, including those that write. */
 export function mayCall(principal: Principal, module: string, database: string): boolean {
   const needed = BUILT_IN_PERMISSIONS.get(module);
-  if (may(principal, needed ?? "write", database)) return true;
-  return needed !== "schema" &&
-    callsOf(principal, database).some(({ modules }) => modules?.includes(module) ?? needed === undefined);
+  const rank = PERMISSIONS.indexOf(needed ?? "write");
+  const suffices = (grant: Grant): boolean =>
+    grant.right === "call"
+      ? needed !== "schema" && (grant.modules?.includes(module) ?? needed === undefined)
+      : rankOf(grant) >= rank;
+  return principal.role === "admin" || covers(principal.grants, suffices, database);
 }
 
 /** Whether the principal has a `call` grant for the database. */
-export function mayCallSome(principal: Principal, database: string): boolean {
-  return callsOf(principal, database).length > 0;
-}
-
-function callsOf({ grants }: Principal, database: string): readonly Grant[] {
-  if (database === SETTINGS_DATABASE) return [];
-  return grants.filter((grant) => grant.right === "call" && matches(grant.database, database));
+export function mayCallSome({ grants }: Principal, database: string): boolean {
+  return covers(grants, ({ right }) => right === "call", database);
 }
 
 /** @throws NodeError forbidden, which does not reveal whether the database exists */

@@ -4,7 +4,7 @@
  */
 import { databasesIn } from "../../base/mounts/mount_options_text.ts";
 import type { MountRecord } from "../../service/mounts.ts";
-import { undoneName } from "../../service/undone_name.ts";
+import { undoneName } from "../../base/names/undone_name.ts";
 import { DirectoryError } from "./errors.ts";
 import { FILES_FORMAT } from "./stored_format.ts";
 

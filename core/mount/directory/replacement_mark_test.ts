@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { isUndoneNameOf } from "../../service/undone_name.ts";
+import { isUndoneNameOf } from "../../base/names/undone_name.ts";
 import { keptCopies } from "./replacement_mark.ts";
 
 Deno.test("each database gets its own copy, even if the names differ only in the part that is truncated", () => {

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { crc32 } from "../../../core/codec/crc32.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
-import { isUndoneNameOf, undoneName } from "../../../core/service/undone_name.ts";
+import { isUndoneNameOf, undoneName } from "../../../core/base/names/undone_name.ts";
 import { Client, isWalraftError } from "../../client/mod.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
 import type { ClientContext } from "../connection/client_command.ts";

@@ -1,6 +1,6 @@
 import { DATABASE_NAME_PATTERN, LIMITS } from "../../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../../core/base/settings.ts";
-import { isUndoneName } from "../../../../core/service/undone_name.ts";
+import { isUndoneName } from "../../../../core/base/names/undone_name.ts";
 import { type GrantRule, looksEditable } from "../../../common/identity_provider.ts";
 import { matches, type Principal, type UserGrant } from "../../../common/principal.ts";
 import { claimOf, type Claims, databaseOf, isSocialGroup, isUsable, valuesOf } from "./claim_values.ts";

@@ -1,6 +1,6 @@
 /** Handlers for point-in-time operations: restore, branch, rollback, resume and history. */
 import { NodeError } from "../../../../core/base/errors.ts";
-import { undoneName } from "../../../../core/service/undone_name.ts";
+import { undoneName } from "../../../../core/base/names/undone_name.ts";
 import type { PointInTimeInfo, RestoreAsOfResponse } from "../../../../core/service/databases.ts";
 import type { ResponseBody } from "../../api/response_schemas.ts";
 import {

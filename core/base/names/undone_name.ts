@@ -1,6 +1,6 @@
 /** A rollback keeps the replaced database under a new name. This module generates the default name. */
-import { LIMITS } from "../base/limits.ts";
-import { timeText } from "../base/text/time_text.ts";
+import { LIMITS } from "../limits.ts";
+import { timeText } from "../text/time_text.ts";
 
 const SUFFIX = /-undone-\d{8}-\d{6}(?:-\d+)?(?:-auto(?:-[0-9a-f]+)?)?$/;
 
@@ -24,6 +24,15 @@ export function isUndoneNameOf(name: string, keepAs: string): boolean {
 /** Whether the name has the form that `undoneName` returns for any database. */
 export function isUndoneName(name: string): boolean {
   return SUFFIX.test(name);
+}
+
+/**
+ * Returns the name from which `undoneName` generated this one, or undefined if it has another form.
+ * `mayBeTruncated` is set if the result may be only the start of that name.
+ */
+export function originalOf(copy: string): { name: string; mayBeTruncated: boolean } | undefined {
+  const name = copy.replace(SUFFIX, "");
+  return name === copy ? undefined : { name, mayBeTruncated: copy.length >= LIMITS.databaseNameLengthMax };
 }
 
 function withSuffix(name: string, suffix: string): string {

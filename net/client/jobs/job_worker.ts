@@ -48,9 +48,11 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
    * Yields jobs one at a time. With `Client.jobs`, a job is completed when the loop continues to the next one.
    * With `Database.jobs`, the body must call `done()`. Any job that is still not ended then counts as failed,
    * as it does after a `break`, a `return` or an exception, which an iterator cannot tell apart.
+   * @throws Error if a loop over `Database.jobs` continues without ever having ended a job
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Data>, void, undefined> {
     const source = this.#openSource();
+    let hasEndedAny = false;
     try {
       for (;;) {
         const [job] = await source.take(1);
@@ -58,7 +60,9 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
         try {
           yield job;
           // A body that caught the failure of `done(work)` or `fail()` has not done the job.
-          if (!job.wasEndCalled) await source.complete?.(job);
+          if (job.wasEndCalled) hasEndedAny = true;
+          else if (source.complete !== undefined) await source.complete(job);
+          else if (!hasEndedAny && !job.signal.aborted && !this.#signal.aborted) throw neverEnded(job);
         } finally {
           if (!job.isEnded) await ignoreFailure(job.fail("The loop body ended without job.done()"));
           source.release(job);
@@ -129,4 +133,12 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
       if (!job.isEnded) await ignoreFailure(this.#signal.aborted ? job.retry() : job.fail(error));
     }
   }
+}
+
+/** Such a loop would otherwise repeat the work of every job until its attempts ran out. */
+function neverEnded({ id, name }: Job<unknown>): Error {
+  return new Error(
+    `The loop over db.jobs() continued without ending job ${id} (${name}), so the job will run again; ` +
+      "call job.done() or job.fail() in the loop's body, or use each()",
+  );
 }

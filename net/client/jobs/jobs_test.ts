@@ -164,3 +164,28 @@ Deno.test("the client rejects options and values that it would otherwise drop", 
     assert.equal((await db.execute(insert, [], harmless)).changes, 1);
     assert.deepEqual(await db.jobs.list(), []);
   }));
+
+Deno.test("a loop that continues without ever having ended a job throws, and records the attempt", () =>
+  withCluster(async ({ db }) => {
+    await db.jobs.add("mail", 1, { retries: 0 });
+    let runs = 0;
+    const loop = async () => {
+      for await (const _ of db.jobs("mail")) runs++;
+    };
+    await assert.rejects(loop(), /continued without ending job \d+ \(mail\).*call job\.done\(\)/);
+    assert.deepEqual([runs, (await db.jobs.list({ state: "failed" })).length], [1, 1]);
+  }));
+
+Deno.test("a loop may skip a job after it has ended another, lost the lease or been aborted", () =>
+  withCluster(async ({ db }) => {
+    for (const data of ["lost", "done", "skipped", "last"]) await db.jobs.add("mail", data, { retries: 0 });
+    for await (const job of db.jobs("mail")) {
+      if (job.data === "lost") job.lose();
+      if (job.data === "done") await job.done();
+      if (job.data === "last") break;
+    }
+    await db.jobs.add("mail", "aborted", { retries: 0 });
+    const stop = new AbortController();
+    for await (const _ of db.jobs("mail", { signal: stop.signal })) stop.abort();
+    assert.equal((await db.jobs.list({ state: "failed" })).length, 4);
+  }));

@@ -15,7 +15,7 @@ function start(first: Partial<LtxHeader> = { stamp: STAMP }) {
     objects.set(nameOf(file), ltxFile(headerOf(file, change), values));
   add("9:1-1", { 1: 1, 2: 1, 3: 1 }, first);
   const restore = async (options: Partial<RestoreDatabaseOptions> = {}) => {
-    const unpack = (files: { ltx: string; into: string }) => deps.pool.unpack(0, files);
+    const unpack = (files: { ltx: string; into: string }) => deps.pool.unpack(files);
     const restored = await restoreDatabase({ ...deps, unpack }, { database: "shop", into: "db", ...options });
     deepStrictEqual([disk.list(""), disk.openCount], [["db"], 0]);
     return {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ClientCluster } from "../../tests/support/client_cluster.ts";
 import { memoryFile } from "../../tests/support/memory_file.ts";
 import { SqliteNode } from "../../tests/support/sqlite_node.ts";
 import { connect, type Database, type SqlValue } from "../client/mod.ts";
@@ -28,7 +29,10 @@ const MANY = `id,text\n${Array.from({ length: 6_000 }, (_, i) => `${i},${"x".rep
 const rowsOf = async (database: Database, sql = "SELECT * FROM people"): Promise<(readonly SqlValue[])[]> =>
   (await database.query(sql, [], { rows: "arrays", integers: "bigint" })).rows;
 const tablesOf = async (database: Database) =>
-  (await rowsOf(database, "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name")).flat();
+  (await rowsOf(
+    database,
+    "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY name",
+  )).flat();
 
 Deno.test("importRows() creates a typed table and appends to it by column name", async () => {
   await withDatabase(async (database) => {
@@ -91,6 +95,30 @@ Deno.test("importRows() splits many rows over several requests and reveals the t
     assert.deepEqual(await rowsOf(database, "SELECT count(*), sum(id), max(length(text)) FROM people"), [
       [6_000n, 17_997_000n, 1_000n],
     ]);
+  });
+});
+
+Deno.test("importRows() fails and changes nothing if its staged rows are incomplete", async () => {
+  await ClientCluster.with(1, "CREATE VIEW other AS SELECT 1", async ({ db: database }) => {
+    // A rollback to a time during the import has the same effect.
+    const beforeEnd = async () => {
+      const staging = (await tablesOf(database)).find((name) => String(name).startsWith("importing_"));
+      await database.execute(`DELETE FROM ${staging} WHERE rowid BETWEEN 100 AND 200`);
+    };
+    const lost = /lost rows that were already uploaded; nothing was imported/;
+    await assert.rejects(bring(database, MANY, { beforeEnd }), lost);
+    assert.deepEqual(await tablesOf(database), []);
+
+    await database.batch([
+      "CREATE TABLE people (id INTEGER PRIMARY KEY, text)",
+      "CREATE TABLE pets (owner REFERENCES people)",
+      "INSERT INTO people VALUES (1, 'kept')",
+    ]);
+    await assert.rejects(bring(database, MANY, { beforeEnd, replace: true }), lost);
+    assert.deepEqual(
+      [await tablesOf(database), await rowsOf(database)],
+      [["people", "pets"], [[1n, "kept"]]],
+    );
   });
 });
 

@@ -1,11 +1,11 @@
 /**
- * Corrects the due times that releases before 0.14 stored. They used the runtime's time zone rules, which lack the changes
+ * Corrects the due times that releases before 0.14 stored. Their runtime's time zone rules lacked the changes
  * of 2026. The stored row never changes before its run, so no correction can be applied twice.
  */
 import type { Milliseconds } from "../../../base/ids.ts";
-import { runtimeOffsetMs } from "../../everyday/runtime_offset.ts";
 import { type ZoneRules, zoneRules } from "../../everyday/zone_rules.ts";
 import { nextCronTime } from "./cron_times.ts";
+import { formerOffsetMs } from "./former_zone_rules.ts";
 
 export interface StoredRun {
   readonly cron: string;
@@ -26,7 +26,7 @@ export function dueTimeOf(run: StoredRun): Milliseconds {
     const zone = zoneRules(run.time_zone);
     return zone === undefined ? run.due_ms : run.due_ms + shiftOf(run, zone);
   } catch {
-    // The runtime lacks the zone, so it did not compute the time, or the schedule fails when it runs.
+    // An invalid schedule fails when it runs.
     return run.due_ms;
   }
 }
@@ -35,8 +35,10 @@ function shiftOf(
   { cron, time_zone, due_ms, scheduled_ms, ran_ms }: StoredRun,
   zone: ZoneRules,
 ): Milliseconds {
-  const shiftAt = (atMs: Milliseconds): Milliseconds =>
-    runtimeOffsetMs(time_zone, atMs) - zone(atMs).offsetMs;
+  const shiftAt = (atMs: Milliseconds): Milliseconds => {
+    const { offsetMs } = zone(atMs);
+    return (formerOffsetMs(time_zone, atMs) ?? offsetMs) - offsetMs;
+  };
   const matchesNear = (atMs: Milliseconds): boolean => nextCronTime(cron, zone, atMs - PUNCTUAL_MS) <= atMs;
   const shiftMs = shiftAt(due_ms);
   if (shiftMs === 0 || !matchesNear(due_ms + shiftMs)) return 0;

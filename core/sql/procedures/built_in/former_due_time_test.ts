@@ -5,10 +5,19 @@ import { nextCronTime } from "./cron_times.ts";
 import { dueTimeOf } from "./former_due_time.ts";
 
 const HOUR_MS = 3_600_000;
-const ZONES = ["America/Vancouver", "Africa/Casablanca", "Europe/Oslo"];
+/** For each zone, one that has its former offset in January. */
+const FORMER_ZONES: Readonly<Record<string, string>> = {
+  "America/Vancouver": "Etc/GMT+8",
+  "Canada/Mountain": "Etc/GMT+7",
+  "America/Winnipeg": "Etc/GMT+6",
+  "America/Havana": "Etc/GMT+5",
+  "Africa/Casablanca": "Etc/GMT-1",
+  "Europe/Oslo": "Etc/GMT-1",
+};
 const START_MS = Date.parse("2027-01-11T00:00Z");
 
-function formerNext(cron: string, timezone: string, afterMs: number): number {
+function formerNext(cron: string, zone: string, afterMs: number): number {
+  const timezone = FORMER_ZONES[zone]!;
   return new Cron(cron, { timezone, fixedTimeRule: "no-wildcard" }).nextRun(new Date(afterMs))!.getTime();
 }
 
@@ -33,7 +42,7 @@ function countRuns(cron: string, time_zone: string, upgradeMs: number, endMs: nu
 }
 
 Deno.test("an upgrade at any hour neither skips nor repeats a run", () => {
-  for (const zone of ZONES) {
+  for (const zone of Object.keys(FORMER_ZONES)) {
     for (const [cron, expected] of [["0 9 * * *", 3], ["30 6,12 * * *", 6], ["0 9 12 1 *", 1]] as const) {
       for (let hour = 24; hour < 48; hour++) {
         const count = countRuns(cron, zone, START_MS + hour * HOUR_MS + 600_000, START_MS + 72 * HOUR_MS);

@@ -103,9 +103,9 @@ async function clientHello(): Promise<Uint8Array> {
 Deno.test("a TLS port keeps serving after abandoned and malformed handshakes", () =>
   withPort(false, async (port, authority) => {
     const hello = await clientHello();
-    for (
-      const [length, tail] of [[1, 0], [100, 0], [100, 500], [hello.length, 0], [hello.length, 500]] as const
-    ) {
+    // A shorter tail would leave the message incomplete, and the server would keep waiting.
+    const whole = hello.length;
+    for (const [length, tail] of [[1, 0], [100, 0], [100, whole], [whole, 0], [whole, 500]] as const) {
       const client = await Deno.connect({ hostname: "127.0.0.1", port });
       await client.write(Uint8Array.of(...hello.subarray(0, length), ...new Uint8Array(tail).fill(7)));
       // The server responds to a malformed handshake with an alert. Read the alert, because closing with

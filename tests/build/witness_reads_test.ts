@@ -21,12 +21,12 @@ testUpgrades(
       node.start();
     }
     await ready(cluster);
-    const read = (module: string, leaderUrl: string, usesWitness: boolean) =>
-      run(project, "node", "readers.mjs", JSON.stringify({ module, leaderUrl, usesWitness }));
+    const read = (module: string, leaderUrl: string) =>
+      run(project, "node", "readers.mjs", JSON.stringify({ module, leaderUrl }));
     for (const leader of [older!, newer!]) {
       await lead(leader);
-      await read(olderClient, leader.url, false);
-      await read("walraft", leader.url, leader === newer);
+      await read(olderClient, leader.url);
+      await read("walraft", leader.url);
     }
   },
 );

@@ -2,7 +2,7 @@
  * Tests a rolling upgrade from the last release. Before the upgrade, the release's CLI and client create
  * modules, jobs, branches and an archive.
  */
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "../../net/client/mod.ts";
 import { archived, storeAt, temporaryDirectory } from "../archive/restore_command.ts";
 import { LAST_RELEASE, type Release, testReleases } from "./older_program.ts";
@@ -88,11 +88,7 @@ async function upgrade({ directory, program: older }: Release): Promise<void> {
           async () => (await leader.request("POST", "/v1/cluster/transfer", { to })).status === 200,
         );
         await load.step();
-        const branching = branch(`during-${i}-${leader.name}`, [leader.url]);
-        // An upgraded leader pauses a branch, which older nodes cannot store.
-        if (leader === node && i < 2) {
-          await rejects(branching, /requires this version of walraft on every node/);
-        } else await branching;
+        await branch(`during-${i}-${leader.name}`, [leader.url]);
         await archived(connect(urls), storeAt(archive));
       }
     }

@@ -1,15 +1,13 @@
-/** Checks that reads on the call socket see each write, until enough have run. Its client may be of another release. */
+/** Checks that reads on the call socket see each write, until witnesses have confirmed enough. Its client may be of another release. */
 import { equal } from "node:assert/strict";
 import process from "node:process";
 
-const { module, leaderUrl, usesWitness } = JSON.parse(process.argv[2]);
+const { module, leaderUrl } = JSON.parse(process.argv[2]);
 const { connect } = await import(module);
 const READS_MIN = 300;
 
-let socketCount = 0;
 let attemptsMax = 0;
-function onCall({ transport, attempts }) {
-  if (transport === "socket") socketCount++;
+function onCall({ attempts }) {
   attemptsMax = Math.max(attemptsMax, attempts);
 }
 const db = connect(leaderUrl, { database: "main", onCall });
@@ -21,9 +19,8 @@ async function witnessedCount() {
 
 await db.execute("CREATE TABLE IF NOT EXISTS counter AS SELECT 0 AS n");
 const before = await witnessedCount();
-for (let n = 1; (usesWitness ? await witnessedCount() - before : socketCount) < READS_MIN; n++) {
+for (let n = 1; await witnessedCount() - before < READS_MIN; n++) {
   await db.execute("UPDATE counter SET n = ?", [n]);
   for (let count = 0; count < 30; count++) equal((await db.first("SELECT n FROM counter")).n, n);
 }
 equal(attemptsMax, 1);
-equal(await witnessedCount() > before, usesWitness);

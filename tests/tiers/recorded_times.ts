@@ -7,7 +7,7 @@ import RECORDED from "./cpu_times.json" with { type: "json" };
 import JOBS from "./job_times.json" with { type: "json" };
 
 /** The first tier gets the cheapest files up to this share of the total. Unlike a time, it suits any machine. */
-const FIRST_TIER_SHARE = 0.1;
+const FIRST_TIER_SHARE = 0.07;
 
 /** A file that has not been measured is not among these, so new tests start in the first tier. */
 export const SLOW_FILES: ReadonlySet<string> = slowFiles(RECORDED, FIRST_TIER_SHARE);

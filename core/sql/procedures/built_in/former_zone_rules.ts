@@ -5,16 +5,16 @@ import { zoneRules } from "../../everyday/zone_rules.ts";
 type OffsetAt = (atMs: Milliseconds) => Milliseconds;
 
 const HOUR_MS = 3_600_000;
-/** Until this time, the former and the present rules agree. */
-const FIRST_CHANGE_MS = Date.UTC(2026, 8, 1);
-/** Morocco was an hour ahead of UTC, except between these days at 02:00 UTC. A stored run is at most four years away. */
+/** Until September 2026, the former and the present rules agree. */
+const FIRST_CHANGE_MS = 1_788_220_800_000;
+/** Morocco was an hour ahead of UTC, except between these times. A stored run is at most four years away. */
 const RAMADANS = [
-  ["2027-02-07", "2027-03-14"],
-  ["2028-01-23", "2028-03-05"],
-  ["2029-01-14", "2029-02-18"],
-  ["2029-12-30", "2030-02-10"],
-  ["2030-12-22", "2031-01-26"],
-].map((days) => days.map((day) => Date.parse(`${day}T02:00Z`)) as [Milliseconds, Milliseconds]);
+  [1_801_965_600_000, 1_804_989_600_000], // 2027-02-07 to 2027-03-14
+  [1_832_205_600_000, 1_835_834_400_000], // 2028-01-23 to 2028-03-05
+  [1_863_050_400_000, 1_866_074_400_000], // 2029-01-14 to 2029-02-18
+  [1_893_290_400_000, 1_896_919_200_000], // 2029-12-30 to 2030-02-10
+  [1_924_135_200_000, 1_927_159_200_000], // 2030-12-22 to 2031-01-26
+] as const;
 
 function like(name: string): OffsetAt {
   return (atMs) => zoneRules(name)!(atMs).offsetMs;
@@ -22,8 +22,8 @@ function like(name: string): OffsetAt {
 
 /** Cuba changed its clocks two hours before New York in spring, and one hour before it in fall. */
 function inCuba(atMs: Milliseconds): Milliseconds {
-  const hours = new Date(atMs).getUTCMonth() < 6 ? 2 : 1;
-  return like("America/New_York")(atMs + hours * HOUR_MS);
+  const inNewYork = like("America/New_York");
+  return Math.max(inNewYork(atMs + HOUR_MS), inNewYork(atMs + 2 * HOUR_MS));
 }
 
 function inMorocco(atMs: Milliseconds): Milliseconds {

@@ -3,21 +3,11 @@ import { NONCE_BYTES } from "../../net/protocols/mysql/packets/handshake.ts";
 import { type Packet, PacketReader } from "../../net/protocols/mysql/packets/packet_reader.ts";
 import { PacketWriter } from "../../net/protocols/mysql/packets/packet_writer.ts";
 import { PayloadReader } from "../../net/protocols/mysql/packets/payload_reader.ts";
-import {
-  Capability,
-  ColumnType,
-  Command,
-  TEXT_CHARSET,
-  VERSION,
-} from "../../net/protocols/mysql/packets/protocol.ts";
+import { Capability, ColumnType, Command, TEXT_CHARSET } from "../../net/protocols/mysql/packets/protocol.ts";
 import { sha256 } from "../../net/server/access/tokens.ts";
 
-/**
- * The offset of the nonce, which comes after the protocol version, the NUL-terminated server version and the
- * connection ID.
- */
-const NONCE_AT = 1 + VERSION.length + 1 + 4;
-const NONCE_REST_AT = NONCE_AT + 27;
+/** The distance between the two parts of the nonce in a greeting. */
+const NONCE_GAP = 27;
 const LOGIN = Capability.protocol41 | Capability.secureConnection | Capability.pluginAuth;
 
 /** A column definition, with the field names of the MySQL protocol. */
@@ -72,9 +62,11 @@ export class PacketClient {
     capability = 0,
   ): Promise<number | undefined> {
     const greeting = (await this.next())!.payload;
+    // The nonce follows the server's version, whose length differs between releases, and the connection ID.
+    const nonceAt = greeting.indexOf(0, 1) + 1 + 4;
     const nonce = Buffer.concat([
-      greeting.subarray(NONCE_AT, NONCE_AT + 8),
-      greeting.subarray(NONCE_REST_AT, NONCE_REST_AT + NONCE_BYTES - 8),
+      greeting.subarray(nonceAt, nonceAt + 8),
+      greeting.subarray(nonceAt + NONCE_GAP, nonceAt + NONCE_GAP + NONCE_BYTES - 8),
     ]);
     const proof = proofOf(password, nonce);
     const writer = new PacketWriter();

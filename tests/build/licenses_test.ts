@@ -7,7 +7,7 @@ import { unpackTar } from "modern-tar";
 import { denoCache } from "../../net/cli/packaging/run_deno.ts";
 import { sharedExecutable, sharedPackage } from "./shared_builds.ts";
 
-/** Packages that no bundle names: those of the minified console, its styles, the WebAssembly files and the data. */
+/** No bundle names these packages, which provide the minified console, its styles, WebAssembly files and data. */
 const UNNAMED = [
   "preact",
   "uplot",

@@ -55,7 +55,7 @@ function textsOf(bundled: BundledPackage): string[] {
   ];
 }
 
-/** For a package without a license file, returns its author, its copyright comments and its licenses' standard texts. */
+/** For a package without a license file, returns its author, its copyright comments and the standard text of each license. */
 function declaredTexts({ manifest: { name, version, license, author }, files }: BundledPackage): string[] {
   const declared = typeof license === "string" ? license.match(/[\w.+-]+/g) ?? [] : [];
   const identifiers = declared.filter((word) => word !== "AND" && word !== "OR");

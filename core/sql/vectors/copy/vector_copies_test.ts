@@ -84,6 +84,16 @@ Deno.test("the first search reads the table once, and later ones only the candid
   }
 });
 
+Deno.test("copying a partial index reads each leaf a few times, even if its condition limits the rowid", async () => {
+  for (
+    const condition of ["id > 0", "id <= 1000", "id BETWEEN 2 AND 999 AND id <> 8", "padding IS NOT NULL"]
+  ) {
+    const { reads } = await openTables(Infinity, `WHERE ${condition}`);
+    const count = reads("a");
+    ok(count < 1_300, `${condition}: ${count} pages`);
+  }
+});
+
 Deno.test("a row that is appended in a new leaf is found, although no known leaf changes", async () => {
   const { database, copies } = await openTables();
   const reader = await database.openSearcher(copies);

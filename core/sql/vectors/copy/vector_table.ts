@@ -56,8 +56,9 @@ export function layoutOf(session: SqlSession, index: VectorIndex): TableLayout {
       position: condition === "(1)" && row.columnInteger(2) !== VIRTUAL
         ? Number(row.columnInteger(3))
         : undefined,
+      // Without the plus sign, SQLite could scan the condition's range of rowids for every leaf.
       select: `SELECT ${key}, ${quoteName(column)} FROM main.${quoteName(table)} NOT INDEXED ` +
-        `WHERE ${key} BETWEEN ?1 AND ?2 AND ${condition}`,
+        `WHERE ${key} BETWEEN ?1 AND ?2 AND +(${condition})`,
       dimensions,
     }),
   );

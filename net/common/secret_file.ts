@@ -4,6 +4,11 @@ import type { EventSink } from "../../core/base/ports.ts";
 /** A shorter secret could be guessed, and is often a label that was not meant as a secret. */
 export const STRONG_LENGTH_MIN = 16;
 
+/** Generates a token or a cluster secret, like `openssl rand -hex 32`. */
+export function randomSecret(): string {
+  return crypto.getRandomValues(new Uint8Array(32)).toHex();
+}
+
 /** Returns the non-blank lines, without surrounding whitespace or a byte order mark. */
 export function linesOf(text: string): string[] {
   return text.split(/[\r\n]/).map((line) => line.trim()).filter((line) => line !== "");

@@ -1,6 +1,7 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { serveOptionsOf } from "../options/node/read_serve_options.ts";
 import { Client } from "../client/client.ts";
+import { randomSecret } from "../common/secret_file.ts";
 import { errorResponse } from "../server/http/error_response.ts";
 import type { HttpHandler, HttpRequest } from "../server/http/http_message.ts";
 import { type RunningNode, startNode } from "../node/start_node.ts";
@@ -14,9 +15,18 @@ const DEFAULTS = { http: "127.0.0.1:0", "log-level": "warn" };
 export async function openEmbedded(entry: string, options: OpenOptions): Promise<EmbeddedNode> {
   const named = Object.entries(options).filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`), value]);
-  const given = { ...DEFAULTS, ...Object.fromEntries(named) };
+  const given = { ...DEFAULTS, ...defaultToken(options), ...Object.fromEntries(named) };
   const serveOptions = { ...serveOptionsOf(given), isEmbedded: true };
   return new NodeClient(await startNode(keptProgram(entry), serveOptions));
+}
+
+/**
+ * A program that protects its Raft port, and did not ask for an HTTP port, must not have an open one. The token is
+ * never revealed, so the port admits only issued tokens.
+ */
+function defaultToken({ clusterSecret, raftTls, http }: OpenOptions): Pick<OpenOptions, "token"> {
+  if (http !== undefined || (clusterSecret === undefined && raftTls === undefined)) return {};
+  return { token: randomSecret() };
 }
 
 /** A client that sends its requests to the in-process node, which forwards them to the leader when necessary. */

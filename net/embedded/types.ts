@@ -19,12 +19,15 @@ export interface OpenOptions {
   readonly advertiseHttp?: string;
   /**
    * The shared secret that encrypts traffic between nodes. It must have at least 32 characters. Required if
-   * `raft` is not a loopback address.
+   * `raft` is not a loopback address, or if the node has a `token` and other nodes.
    */
   readonly clusterSecret?: string | undefined;
   /** A directory with this node's certificate from `walraft certs`, as an alternative to `clusterSecret`. */
   readonly raftTls?: string | undefined;
-  /** The access token for the HTTP API. In-process calls do not need it. */
+  /**
+   * The admin token for the HTTP API. In-process calls do not need it. A node that has `clusterSecret` or `raftTls`,
+   * but neither `http` nor `token`, admits only tokens from `createToken()`.
+   */
   readonly token?: string | undefined;
   /** The certificate and key files that enable TLS on `http`. Required if `http` is not on loopback. */
   readonly tlsCert?: string;

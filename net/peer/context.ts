@@ -20,6 +20,8 @@ export interface TransportContext {
   readonly secrets: readonly string[];
   /** See `TcpTransportOptions`. */
   readonly tls: MemberTls | undefined;
+  /** See `TcpTransportOptions`. */
+  readonly noPeersReason?: string | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;

@@ -36,6 +36,8 @@ export interface TcpTransportOptions {
    * peer may authenticate with either.
    */
   readonly tls?: MemberTls | undefined;
+  /** If set, every incoming connection is rejected with this reason. */
+  readonly noPeersReason?: string | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;
@@ -64,13 +66,13 @@ export class TcpTransport implements Transport {
 
   /** @throws NodeError bad_request if a secret is empty */
   constructor(options: TcpTransportOptions) {
-    const { identity = NO_IDENTITY, secrets = [], tls } = options;
+    const { identity = NO_IDENTITY, secrets = [], tls, noPeersReason } = options;
     const { clock, random, events, serveBefore } = options;
     checkSecrets(secrets);
     const timing = { ...PEER_TIMING, ...options.timing };
     const bounds = { ...PEER_BOUNDS, ...options.bounds };
     const { traffic } = this;
-    const access = { identity, secrets, tls };
+    const access = { identity, secrets, tls, noPeersReason };
     this.#context = {
       ...access,
       member: undefined,

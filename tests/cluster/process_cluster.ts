@@ -15,6 +15,7 @@ const CONDITION_MS_MAX = 180_000;
  * every failover.
  */
 export const STABLE_LEADER = "--election-timeout-ms=3000";
+const CLUSTER_SECRET = "the-cluster-secret-of-the-test-fixture";
 
 export interface JsonResponse {
   readonly status: number;
@@ -42,6 +43,8 @@ export class NodeProcess {
   filesMax: number | undefined;
   /** Environment variables for the next start, in addition to the inherited ones. */
   environment: Readonly<Record<string, string>> = {};
+  /** Whether a node that has a token, but no cluster secret or certificate, gets `CLUSTER_SECRET`. */
+  addsSecret = true;
   #firstStart: readonly string[];
   readonly extra: string[];
   #protocolPort: number | undefined;
@@ -106,6 +109,14 @@ export class NodeProcess {
     return this.extra.includes("--exit-with-parent");
   }
 
+  /** The options without which a node that has a token would accept no peers. */
+  get #secretOptions(): string[] {
+    const given = [...this.extra, ...Object.keys(this.environment)];
+    const hasToken = given.some((word) => /^(--token|WALRAFT_TOKEN)/.test(word));
+    const hasOwn = given.some((word) => /^(--|WALRAFT_)(cluster.secret|raft.tls)/i.test(word));
+    return this.addsSecret && hasToken && !hasOwn ? ["--cluster-secret", CLUSTER_SECRET] : [];
+  }
+
   get processId(): number {
     return this.#child?.pid ?? fail(`${this.name} is not running`);
   }
@@ -133,6 +144,7 @@ export class NodeProcess {
         "--raft",
         `127.0.0.1:${this.raftPort}`,
         ...announced,
+        ...this.#secretOptions,
         ...this.#firstStart,
         ...this.extra,
       ],

@@ -93,7 +93,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "net/node/":
     "cluster/bootstrap cluster/limits cluster/serving_ cluster/shutdown clients/restarts embedded/",
   "net/options/": "net/cli/",
-  "net/peer/": "contracts/ cluster/member_tls cluster/secrets cluster/upgrade_simultaneous",
+  "net/peer/":
+    "contracts/ cluster/member_tls cluster/peer_access cluster/secrets cluster/upgrade_simultaneous",
   "net/protocols/dqlite/": "dqlite/ clients/values",
   "net/protocols/grpsqlite/": "grpsqlite/",
   "net/protocols/hrana/": `net/client/transactions/ clients/embedded_replica clients/libsql clients/python

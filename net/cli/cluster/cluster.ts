@@ -57,6 +57,7 @@ export const CLUSTER = command({
     `Each node runs in its own process, on consecutive ports. By default, the nodes listen on 127.0.0.1:4001, :4002
 and :4003, and store their data in node-1, node-2 and node-3. Running the command again on the same directory
 reuses that data. The nodes share this machine's CPU cores, and --readers and --processes apply to each node.
+With a token, the nodes get a random cluster secret unless you set one.
 
 The command prints "ready URL URL URL" once there is a leader and all nodes are ready. It also prints each
 node's process ID, so you can kill a node to test failover. Ctrl-C or SIGTERM stops all nodes cleanly (exit

@@ -6,6 +6,7 @@ import { nodeEnvironment, type PlannedNode, planNodes } from "./cluster_plan.ts"
 import { type CommandContext, EXIT } from "../command.ts";
 import { listen } from "../../common/tcp/listen.ts";
 import { parseHostPort } from "../../common/host_port.ts";
+import { randomSecret } from "../../common/secret_file.ts";
 
 type ClusterNode = ChildNode & { readonly node: PlannedNode };
 
@@ -48,7 +49,9 @@ export class DevelopmentCluster {
 
   /** @param describeStart returns the line to print when a node starts */
   constructor(options: ClusterOptions, context: CommandContext, describeStart = describeNode) {
-    this.#options = options;
+    // All nodes stop with this process, so each run can have its own secret.
+    const needsSecret = options.token !== undefined && options.clusterSecrets.length === 0;
+    this.#options = needsSecret ? { ...options, clusterSecrets: [randomSecret()] } : options;
     this.#context = context;
     this.#describeStart = describeStart;
     this.#nodes = planNodes(options);

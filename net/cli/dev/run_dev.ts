@@ -6,6 +6,7 @@ import { USED_NAMES_TABLE } from "../../../core/base/tables/first_use.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { matchDatabases } from "../../client/database_patterns.ts";
 import { type Client, type Database, isWalraftError } from "../../client/mod.ts";
+import { randomSecret } from "../../common/secret_file.ts";
 import { parseTokenFile } from "../../common/token_file.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { ChildNode } from "../cluster/child_node.ts";
@@ -98,7 +99,7 @@ function createDataDirectory(path: string): void {
 
 function storedToken(path: string): string {
   if (!existsSync(path)) {
-    Deno.writeTextFileSync(path, `${crypto.getRandomValues(new Uint8Array(32)).toHex()}\n`, { mode: 0o600 });
+    Deno.writeTextFileSync(path, `${randomSecret()}\n`, { mode: 0o600 });
   }
   try {
     return parseTokenFile(readOptionFile(path))[0]!;

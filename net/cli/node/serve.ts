@@ -23,7 +23,8 @@ nodes are empty and have the same --join list, they bootstrap a cluster together
 
 Listening on an address other than 127.0.0.1, localhost or ::1 requires encryption and authentication. --raft
 needs a cluster secret or --raft-tls. Client listeners need --tls-cert and --tls-key, plus a token (or --tls-ca
-for dqlite). --insecure relaxes the rules for client listeners.
+for dqlite). --insecure relaxes the rules for client listeners. On any address, a node that has a token accepts
+other nodes only with a cluster secret or --raft-tls.
 
 Ctrl-C or SIGTERM stops the node cleanly (exit code 0). SIGHUP is ignored.`,
   endsBySignal: true,

@@ -12,6 +12,7 @@ import type { ProtocolListener, ServeOptions } from "../../server/serve_options.
 import { OptionReader } from "../option_reader.ts";
 import type { OptionSpec, OptionValues } from "../option_spec.ts";
 import { CONFIG } from "../shared_options.ts";
+import { acceptsPeers, NO_PEERS_REASON } from "../../server/peer_access.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { memberTraits } from "./member_traits.ts";
 import { checkClusterSecret, NODE_TUNING, readNodeTuning } from "./node_options.ts";
@@ -186,6 +187,9 @@ export function readServeOptions(given: Given, reader: OptionReader): ServeOptio
   }
   checkExposed(options, "http", options.token, "--token or --token-file");
   checkExposed(options, "raft", raftSecret, "--cluster-secret, --cluster-secret-file or --raft-tls");
+  if (options.join.length > 0 && !acceptsPeers(options)) {
+    throw new UsageError(`Cannot use ${reader.origin("join")}: ${NO_PEERS_REASON}`);
+  }
   const further = options.listeners.map((each) => [each.protocol, each] as const);
   checkListeners(new Map<string, HostPort>([["http", options.http], ...further]), options);
   return options;

@@ -105,6 +105,7 @@ export type ProblemKind =
   | "corruption"
   | "data_directory"
   | "fleet"
+  | "foreign_member"
   | "other_cluster";
 
 /** A fault that a node found in its own work. */

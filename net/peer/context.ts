@@ -1,4 +1,11 @@
-import type { Clock, EventSink, Random, ServeCall, TransportHandler } from "../../core/base/ports.ts";
+import type {
+  Clock,
+  EventSink,
+  ForeignCall,
+  Random,
+  ServeCall,
+  TransportHandler,
+} from "../../core/base/ports.ts";
 import type { Identity } from "./wire/handshake.ts";
 import type { MemberTls } from "./member_tls.ts";
 import type { PeerBounds } from "./bounds.ts";
@@ -22,6 +29,7 @@ export interface TransportContext {
   readonly tls: MemberTls | undefined;
   /** See `TcpTransportOptions`. */
   readonly noPeersReason?: string | undefined;
+  readonly onForeignCall?: ((call: ForeignCall) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly events: EventSink;

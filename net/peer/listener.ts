@@ -125,7 +125,8 @@ export class Listener {
   }
 
   async #open(unopened: Unopened): Promise<void> {
-    const { context: { identity, secrets, tls, noPeersReason, clock, timing }, onOpened } = this.#options;
+    const { context, onOpened } = this.#options;
+    const { identity, secrets, tls, noPeersReason, onForeignCall, clock, timing } = context;
     const { tcp } = unopened;
     let socket: ByteStream = tcp;
     let opening: Opening;
@@ -135,7 +136,7 @@ export class Listener {
         ? { socket, secrets }
         : await inTime(tcp, clock, timing, tls.accept(tcp, secrets));
       socket = accepted.socket;
-      unopened.handshake = new ListenerHandshake({ identity, noPeersReason, ...accepted });
+      unopened.handshake = new ListenerHandshake({ identity, noPeersReason, onForeignCall, ...accepted });
       opening = await openConnection(socket, unopened.handshake, clock, timing);
     } catch (error) {
       // The later steps close the socket when they fail, but `setNoDelay` does not.

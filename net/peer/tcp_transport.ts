@@ -4,6 +4,7 @@ import type { Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type {
   Clock,
   EventSink,
+  ForeignCall,
   MemberCertificates,
   MemberIdentity,
   PeerAddress,
@@ -43,6 +44,7 @@ export interface TcpTransportOptions {
   readonly events: EventSink;
   /** Serves calls until this node becomes a member. */
   readonly serveBefore: ServeCall;
+  readonly onForeignCall?: (call: ForeignCall) => void;
   readonly timing?: Partial<PeerTiming>;
   readonly bounds?: Partial<PeerBounds>;
 }
@@ -67,7 +69,7 @@ export class TcpTransport implements Transport {
   /** @throws NodeError bad_request if a secret is empty */
   constructor(options: TcpTransportOptions) {
     const { identity = NO_IDENTITY, secrets = [], tls, noPeersReason } = options;
-    const { clock, random, events, serveBefore } = options;
+    const { clock, random, events, serveBefore, onForeignCall } = options;
     checkSecrets(secrets);
     const timing = { ...PEER_TIMING, ...options.timing };
     const bounds = { ...PEER_BOUNDS, ...options.bounds };
@@ -77,6 +79,7 @@ export class TcpTransport implements Transport {
       ...access,
       member: undefined,
       serveBefore,
+      onForeignCall,
       clock,
       random,
       events,

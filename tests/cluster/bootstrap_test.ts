@@ -1,4 +1,5 @@
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { freePorts } from "../support/free_ports.ts";
 import { eventually, NodeProcess, ProcessCluster } from "./process_cluster.ts";
 
@@ -123,4 +124,42 @@ Deno.test("a node with a secret does not create a cluster without --bootstrap", 
   const { code, output } = await node.ended();
   ok(code !== 0);
   match(output, /Cannot start: the data directory is empty .*--join, or create a new one with --bootstrap/);
+});
+
+Deno.test("a first node that lost its disk does not keep a second cluster going", async (test) => {
+  await using cluster = await ProcessCluster.start(2);
+  const [first, second] = cluster.nodes as [NodeProcess, NodeProcess];
+  const advice = new RegExp(`--join 127.0.0.1:${second.raftPort} instead of --bootstrap`);
+  await first.kill();
+  await Deno.remove(first.dataDirectory, { recursive: true });
+
+  await test.step("with an address other than loopback, it does not bootstrap", async () => {
+    // This address is only advertised, and no node dials it.
+    first.extra.push("--advertise-raft", "first.invalid:7001");
+    first.start();
+    const { code, output } = await first.ended();
+    first.extra.splice(-2);
+    match(output, /Cannot bootstrap a cluster: node 2 .* expects its node 1/);
+    match(output, advice);
+    deepStrictEqual([code, existsSync(`${first.dataDirectory}/node.json`)], [1, false]);
+  });
+
+  await test.step("if the peer connects later, it stops and keeps its data", async () => {
+    await second.kill();
+    first.start();
+    await cluster.ready();
+    strictEqual((await first.execute("CREATE TABLE kept (a)")).status, 200);
+    second.start();
+    const { code, output } = await first.ended();
+    strictEqual(code, 1);
+    match(output, advice);
+  });
+
+  await test.step("another process on that data reports the caller", async () => {
+    first.start();
+    const problems = async (): Promise<string> =>
+      JSON.stringify((await first.request("GET", "/v1/cluster")).body.problems ?? []);
+    await eventually("the caller is reported", async () => /foreign_member.*node 2/.test(await problems()));
+    strictEqual((await first.query("SELECT * FROM kept")).status, 200);
+  });
 });

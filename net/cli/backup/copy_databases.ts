@@ -1,4 +1,5 @@
 /** Implements `backup` and `restore` for SQLite files. */
+import { basename } from "node:path";
 import { withoutCaseSuffix } from "../../../core/base/names/case_suffix.ts";
 import { DATABASE_NAME_PATTERN } from "../../../core/base/limits.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
@@ -9,6 +10,7 @@ import type { CopyOptions, StateOptions } from "./file_options.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { savedOrigin, saveOrigin } from "./backup_origin.ts";
+import { describeSetAside } from "./dropped_backups.ts";
 import { statOf } from "./file_stream.ts";
 import { inClusterOf, ownClusterOf, saveOtherSettings, settingsFileOf } from "./fleet_backup.ts";
 import { findReplaced, FleetRestore } from "./fleet_restore.ts";
@@ -61,6 +63,7 @@ export async function runBackup(
     name,
     file: path,
   }));
+  const files: string[] = [];
   const save = async (
     name: string,
     begun?: AsyncIterable<Uint8Array>,
@@ -77,6 +80,7 @@ export async function runBackup(
       await writeMarker(file, present.get(name));
       await saveRelease(name, file, { level, ...pointInTime }, await inClusterOf(name, context));
     }
+    files.push(basename(file));
     return `saved${asOf === undefined ? "" : ` as of ${asOf}`} as ${targetName(file)}, ${formatBytes(bytes)}`;
   };
   const groups = database === undefined ? await findGroupsOrWarn(listed, level, context) : [];
@@ -91,9 +95,15 @@ export async function runBackup(
       return names.map((name) => [name, async () => describeJointResult(await backup(), name)] as const);
     }),
   );
-  const code = await copyEach(copies, context, ({ name }) => saveWithMount.get(name)?.() ?? save(name));
+  const run = { timeMs, databases: listed, files, isCurrent: level === "linearizable" && asOf === undefined };
+  const code = await copyEach(copies, context, ({ name }) => saveWithMount.get(name)?.() ?? save(name))
+    .catch(async (error) => {
+      // A database that keeps failing must not keep dropped ones in the backup. Its error matters more than this one.
+      if (database === undefined && files.length > 0) await saveOrigin(path, run, context).catch(() => {});
+      throw error;
+    });
   if (database === undefined) {
-    await saveOrigin(path, { timeMs, databases: listed }, context);
+    await saveOrigin(path, run, context);
     const note = await saveOtherSettings(path, listed, call, context);
     if (note !== undefined) output.stdout(`${note}\n`);
   }
@@ -147,6 +157,7 @@ export async function runRestore(options: Connected<CopyOptions>, context: Clien
 }
 
 async function restoreDirectory(options: Connected<CopyOptions>, given: ClientContext): Promise<number> {
+  for (const line of await describeSetAside(options.path)) given.output.stdout(`${line}\n`);
   const [found, origin] = [await copiesIn(options.path), await savedOrigin(options.path)];
   const fleet = await FleetRestore.open(given);
   const copies = fleet === undefined ? found : await withOwnSettings(found, options.path, fleet.cluster);

@@ -55,7 +55,11 @@ class Scene implements Disposable {
   /** The backup has `shop` at index 100. */
   async restore(): Promise<number> {
     const databases = [{ name: "shop", index: 100 }] as never;
-    await saveOrigin(this.directory, { timeMs: 1, databases }, this.context);
+    await saveOrigin(
+      this.directory,
+      { timeMs: 1, databases, files: ["shop.db"], isCurrent: false },
+      this.context,
+    );
     const options = {
       database: undefined,
       path: this.directory,

@@ -15,6 +15,8 @@ interface HiddenStates {
   /** Whether the archive records that a database with this name was dropped before the token was created. */
   readonly hasAny: boolean;
   includes(header: LtxHeader): boolean;
+  /** Whether this is the last state of a database that was dropped after the token was created. */
+  endsWithDrop(header: LtxHeader): boolean;
 }
 
 /**
@@ -27,7 +29,9 @@ export async function hiddenStates(
   files: StoredFiles,
   tokenCreatedMs: Milliseconds | undefined,
 ): Promise<HiddenStates> {
-  if (tokenCreatedMs === undefined) return { hasAny: false, includes: () => false };
+  if (tokenCreatedMs === undefined) {
+    return { hasAny: false, includes: () => false, endsWithDrop: () => false };
+  }
   // This node keeps a drop in memory only until the archive has a record of it (a drop note). Check the
   // in-memory drops before listing the drop notes, so that no drop is missed.
   const recent = changed?.drops.get(files.database);
@@ -52,5 +56,7 @@ export async function hiddenStates(
       index < current.id;
     return isPredecessor && last > notedThrough && timeMs <= tokenCreatedMs;
   };
-  return { hasAny: hiddenThrough > 0, includes };
+  const endsWithDrop = ({ last }: LtxHeader): boolean =>
+    last > hiddenThrough && notes.some(({ name }) => parseDroppedName(name) === last);
+  return { hasAny: hiddenThrough > 0, includes, endsWithDrop };
 }

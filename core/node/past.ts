@@ -318,6 +318,7 @@ export class Past {
       );
       if (hidden.includes(restored)) throw droppedBeforeToken(database);
       requireOwnState(store, database, asOf, restored.index);
+      if (!hidden.endsWithDrop(restored)) this.#requireAfterToken(database, asOf, restored);
       this.#requireArchived(database, asOf, restored);
       return restored;
     } catch (error) {
@@ -338,15 +339,34 @@ export class Past {
   }
 
   /**
+   * An archive file has the time of its last write only, so the archive cannot show when a state was replaced. A
+   * state that is older than the token is therefore hidden, unless it is still current.
+   */
+  #requireAfterToken(name: string, { storedTokenMs }: AsOf, restored: RestoredDatabase): void {
+    if (storedTokenMs === undefined || restored.timeMs > storedTokenMs || this.#isPresent(name, restored)) {
+      return;
+    }
+    throw new NodeError(
+      "forbidden",
+      `Cannot read ${name} at that point in time: the archived state may have been replaced before this token ` +
+        `was created; use an admin token, or a token that is older than that state`,
+    );
+  }
+
+  #isPresent(name: string, { clusterHash, index }: RestoredDatabase): boolean {
+    const { store, clusterId } = this.#deps;
+    const database = store.find(name);
+    return database !== undefined && clusterHash === clusterHashOf(clusterId) &&
+      changeIndexOf(database) <= index;
+  }
+
+  /**
    * Throws if the archive has not reached the requested point in time. Without this check, the caller would
    * silently get an older state.
    */
   #requireArchived(name: string, asOf: AsOf, restored: RestoredDatabase): void {
-    const { clock, store, clusterId, duty: { status } } = this.#deps;
-    const database = store.find(name);
-    const isPresent = database !== undefined && restored.clusterHash === clusterHashOf(clusterId) &&
-      changeIndexOf(database) <= restored.index;
-    if (status === undefined || isPresent) return;
+    const { clock, store, duty: { status } } = this.#deps;
+    if (status === undefined || this.#isPresent(name, restored)) return;
     const reachedMs = clock.wallMs() - status.behindMs;
     const timestampMs = "wallMs" in asOf ? asOf.wallMs : store.times.notBefore(asOf.index) ?? 0;
     if (

@@ -7,6 +7,7 @@ import type { GroupOptions } from "../group/group_options.ts";
 import { arrivalOf, requireOwnPoint } from "../group/reads/arrival.ts";
 import { isHiddenInLog } from "../group/reads/name_history.ts";
 import { notFound } from "../group/reads/read_path.ts";
+import { type HistoryDeps, precedesToken } from "../group/reads/replaced_states.ts";
 import type { Database } from "../pages/database.ts";
 import type { EntryRange, PastChange } from "../service/databases.ts";
 import { hiddenStates } from "./dropped_states.ts";
@@ -79,18 +80,21 @@ function readableFrom({ historyFrom, oldestNeeded }: Database): LogIndex {
   return Math.max(historyFrom, oldestNeeded);
 }
 
-/** Lists single log entries, oldest first. */
+/** Lists single log entries, oldest first. It omits those whose preceding state the token may not read. */
 export function loggedEntries(
-  store: GroupOptions["store"],
+  deps: HistoryDeps,
   database: Database,
   { countMax, lastIndex = Infinity }: EntryRange,
+  storedTokenMs?: Milliseconds,
 ): PastChange[] {
+  const { store } = deps;
   const { feed, pageSize, transactionCounts } = database;
   const firstIndex = Math.max(readableFrom(database), database.namedAt()) + 1;
   const entries: PastChange[] = [];
   let change = feed.lastChange(Math.min(lastIndex, database.published));
   while (change !== undefined && change.index >= firstIndex && entries.length < countMax) {
     const { index, versionCount } = change;
+    if (precedesToken(deps, index, storedTokenMs)) break;
     change = feed.lastChange(index - 1);
     entries.push({
       index,

@@ -27,12 +27,14 @@ export interface Consumers {
    * Creates a consumer or moves its position forward. A position never moves back, so a retry is safe. Nothing
    * is written if the database has not changed since the stored position.
    * @param position if undefined, a new consumer starts at the current index and an existing one is unchanged
+   * @param storedTokenMs see `TokenAge`
    */
   acknowledge(
     database: string,
     name: string,
     position: LogIndex | undefined,
     timeoutMs: Milliseconds,
+    storedTokenMs?: Milliseconds,
   ): Promise<Consumer>;
   /** Deletes a consumer, which releases its history. Returns whether the consumer existed. */
   deleteConsumer(database: string, name: string, timeoutMs: Milliseconds): Promise<boolean>;

@@ -7,7 +7,7 @@ import type { DatabaseId, LogIndex, Milliseconds } from "../base/ids.ts";
 import type { NameRange } from "../base/names/name_range.ts";
 import type { CancelSignal } from "../base/ports.ts";
 import type { EncodedFields, ResultFormat } from "../sql/values.ts";
-import type { AsOf } from "./sql.ts";
+import type { AsOf, TokenAge } from "./sql.ts";
 
 /** One database, or every database whose name passes the predicate, including databases created later. */
 export type WatchedDatabases = string | ((name: string) => boolean);
@@ -121,13 +121,12 @@ export interface Databases {
    * most about 300 items.
    *
    * @param untilMs the wall-clock time at which the list ends; defaults to now
-   * @param tokenCreatedMs see `AsOf`
    * @param entries selects single log entries instead of merged changes
    */
   changes(
     name: string,
     untilMs?: Milliseconds,
-    tokenCreatedMs?: Milliseconds,
+    token?: TokenAge,
     entries?: EntryRange,
   ): Promise<PastChange[]>;
   /**

@@ -1,5 +1,6 @@
 import type { LogIndex, Milliseconds, PageNumber, Term } from "../base/ids.ts";
 import type { Frame } from "../pages/entry_body.ts";
+import type { TokenAge } from "./sql.ts";
 
 /** Page-level access to databases, for a SQLite instance that runs outside walraft. */
 export interface Pages {
@@ -12,7 +13,7 @@ export interface Pages {
     name: string,
     at: LogIndex | undefined,
     timeoutMs: Milliseconds,
-    tokenCreatedMs?: Milliseconds,
+    token?: TokenAge,
   ): Promise<PageView>;
   /**
    * Acquires the database's write lock, waiting for it as a transaction does. Fails with `not_leader` unless

@@ -8,6 +8,7 @@ export interface FramesRequest {
   /** The maximum number of frames, at least 1. */
   readonly count: number;
   readonly timeoutMs: Milliseconds;
+  readonly storedTokenMs?: Milliseconds | undefined;
 }
 
 export interface FrameHeader {
@@ -28,15 +29,17 @@ export interface FramesResponse {
 /**
  * Serves libSQL's embedded replicas. A replica downloads the database as it was when a generation began, and then
  * appends that generation's page versions to its WAL. A position means the same pages on every node.
+ * For `storedTokenMs`, see `TokenAge`.
  */
 export interface Replicas {
   /** Returns the generation from which a new replica should start. */
-  startReplica(database: string, timeoutMs: Milliseconds): Promise<number>;
+  startReplica(database: string, timeoutMs: Milliseconds, storedTokenMs?: Milliseconds): Promise<number>;
   /** Streams the database file as it was when the generation began. The caller must finish or end the stream. */
   exportReplica(
     database: string,
     generation: number,
     timeoutMs: Milliseconds,
+    storedTokenMs?: Milliseconds,
   ): Promise<{ readonly bytes: number; readonly chunks: AsyncIterableIterator<Uint8Array> }>;
   /**
    * Reads frames. The read is linearizable.

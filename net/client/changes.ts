@@ -63,7 +63,8 @@ export interface ChangeReset extends InHistory {
   readonly op: "reset";
   /**
    * `schema`: a table was created, dropped or altered. `replaced`: the database was restored, rolled back or
-   * re-created. `expired`: no node has the history anymore. `too_large`: a change does not fit in a response.
+   * re-created. `expired`: no node has the history anymore, or the position is from before the token was created.
+   * `too_large`: a change does not fit in a response.
    */
   readonly reason: "schema" | "replaced" | "expired" | "too_large";
   readonly index: number;

@@ -61,7 +61,7 @@ export interface Principal {
   /** The wall-clock expiry time, or undefined if the token never expires. */
   readonly expiresMs?: Milliseconds | undefined;
   /**
-   * The token's creation time. The token cannot read databases that were dropped before this time. A token
+   * The token's creation time. It limits the history that the token can read (see `TokenAge`). A token
    * without a creation time cannot read any dropped database.
    */
   readonly createdMs?: Milliseconds | undefined;

@@ -18,6 +18,7 @@ import { FileView } from "./file_view.ts";
 import { IndexWaiters } from "./index_waiters.ts";
 import { droppedBeforeToken, isHiddenInLog } from "./name_history.ts";
 import type { ReadGate } from "./read_gate.ts";
+import { isReplacedBeforeToken, replacedBeforeToken } from "./replaced_states.ts";
 import type { DatabaseDescription } from "../../service/databases.ts";
 import type { AsOf, QueryRequest, QueryResponse, ReadConfirmation, ReadLevel } from "../../service/sql.ts";
 
@@ -410,7 +411,7 @@ export class ReadPath {
 
   /**
    * Returns the log index of a point in time.
-   * @throws NodeError if the client may not read the database that had this name at that time
+   * @throws NodeError if the client may not read the state that this name had at that time
    */
   async indexAsOf(name: string, asOf: AsOf, deadlineMs: Milliseconds): Promise<LogIndex> {
     const { store } = this.#deps;
@@ -419,6 +420,9 @@ export class ReadPath {
     const index = "index" in asOf ? asOf.index : await indexAt(name, asOf.wallMs, this.#deps);
     requireOwnState(store, name, asOf, store.findAt(name, index)?.namedAt(index));
     if (isHiddenInLog(store, name, index, asOf.tokenCreatedMs)) throw droppedBeforeToken(name);
+    if (isReplacedBeforeToken(this.#deps, store.findAt(name, index), index, asOf.storedTokenMs)) {
+      throw replacedBeforeToken(name);
+    }
     return index;
   }
 

@@ -6,13 +6,14 @@ import type { SqlPool } from "../../executor/pool/pool.ts";
 import { fromBytes } from "../../codec/frames.ts";
 import type { GroupOptions } from "../../group/group_options.ts";
 import type { ReadPath } from "../../group/reads/read_path.ts";
+import { isReplacedBeforeToken, replacedBeforeToken } from "../../group/reads/replaced_states.ts";
 import type { Database, View } from "../../pages/database.ts";
 import type { ChangesRequest, ChangesResponse, ResetReason } from "../../service/changes.ts";
 import type { ChangesPart } from "../../sql/changes/change_reader.ts";
 import { encodeChanges } from "../../sql/changes/encode_changes.ts";
 import { ResultCode } from "../../sql/engine.ts";
 
-interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store" | "memory"> {
+interface ChangeFeedDeps extends Pick<GroupOptions, "clock" | "store" | "log" | "memory"> {
   readonly reads: ReadPath;
   readonly pool: Pick<SqlPool, "read">;
 }
@@ -51,6 +52,11 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
   const oldest = from === 0 ? to : from;
   if (oldest < database.namedAt()) return reset("replaced");
   if (oldest < lastChangeAt(database, database.historyFrom)) return reset("expired");
+  if (isReplacedBeforeToken(deps, database, oldest, request.storedTokenMs)) {
+    // A reader that follows the feed can recover from a reset, but a reader of a fixed range cannot.
+    if (request.until !== undefined) throw replacedBeforeToken(name);
+    return reset("expired");
+  }
   const isUnchanged = from > 0 && lastChangeAt(database, viewIndexOf(database, to)) <= from;
   // With a table filter, the job runs anyway in order to reject unknown names.
   if (isUnchanged && tables === undefined && detail !== "summary") {

@@ -109,7 +109,7 @@ export function toJson(change: Change): string {
 const RESET_REASONS = {
   schema: "a table was created, dropped or altered",
   replaced: "the database was created, restored or rolled back",
-  expired: "the history has expired",
+  expired: "the history has expired, or only an older token or an admin token may read it",
   too_large: "a change does not fit in a response",
 };
 

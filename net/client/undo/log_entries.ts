@@ -87,7 +87,8 @@ export async function* readChanges(
 
 export function notInHistory(): UndoRefused {
   return new UndoRefused(
-    "the history has no change to this database at that index; it may have expired, or precede a restore or rollback",
+    "the history has no change to this database at that index; it may have expired, or precede a restore or rollback. " +
+      "A change from before the token was created requires an older token or an admin token",
   );
 }
 

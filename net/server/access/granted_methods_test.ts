@@ -339,22 +339,23 @@ Deno.test("a request carries the client's own token ID and caller, whatever the 
     const { node, call, calls } = open(client(...principal.grants, on("read")));
     deepStrictEqual([(await begin(node)).isReadOnly, (await begin(node, "read")).isReadOnly], [false, true]);
     await call("readChanges", { database: "shop", tokenId: "forged" });
-    deepStrictEqual(calls.at(-1), ["readChanges", { database: "shop", tokenId: "id" }]);
+    deepStrictEqual(calls.at(-1), ["readChanges", { database: "shop", tokenId: "id", storedTokenMs: 50 }]);
   }
 });
 
-Deno.test("every read of history is limited to the databases that existed since the token's creation", async () => {
+Deno.test("every read of history is limited by the token's creation time", async () => {
   const principals = [
-    [CALLERS.admin, undefined],
-    [CALLERS.schema, 50],
-    [{
-      ...CALLERS.schema,
-      createdMs: undefined,
-    }, Number.MAX_SAFE_INTEGER],
+    [CALLERS.admin, {}],
+    [CALLERS.schema, { tokenCreatedMs: 50, storedTokenMs: 50 }],
+    [{ ...CALLERS.schema, id: undefined }, { tokenCreatedMs: 50, storedTokenMs: undefined }],
+    [
+      { ...CALLERS.schema, createdMs: undefined },
+      { tokenCreatedMs: Number.MAX_SAFE_INTEGER, storedTokenMs: Number.MAX_SAFE_INTEGER },
+    ],
   ] as const;
-  for (const [principal, tokenCreatedMs] of principals) {
+  for (const [principal, age] of principals) {
     const sent = (index: number) => ({ index, tokenCreatedMs: 0 });
-    const limited = (index: number) => ({ index, tokenCreatedMs: tokenCreatedMs ?? 0 });
+    const limited = (index: number) => ({ ...sent(index), ...age });
     const requests = (
       asOf: typeof sent | typeof limited,
       more: object,
@@ -375,7 +376,7 @@ Deno.test("every read of history is limited to the databases that existed since 
     ];
     const { call, calls } = open(principal);
     for (const request of requests(sent, {}, 0)) await call(...request);
-    deepStrictEqual(calls, requests(limited, { tokenId: "id" }, tokenCreatedMs));
+    deepStrictEqual(calls, requests(limited, { tokenId: principal.id }, age));
   }
 });
 

@@ -349,7 +349,7 @@ export class Past {
     throw new NodeError(
       "forbidden",
       `Cannot read ${name} at that point in time: the archived state may have been replaced before this token ` +
-        `was created; use an admin token, or a token that is older than that state`,
+        "was created; use an admin token, or a token that is older than that state",
     );
   }
 

@@ -39,7 +39,7 @@ export function precedesToken(
   storedTokenMs: Milliseconds | undefined,
 ): boolean {
   if (storedTokenMs === undefined) return false;
-  // The settings database has the token, so an entry after its last change is later whatever the clocks say.
+  // The settings database has the token, so an entry after its last change is later regardless of the clocks.
   const settings = store.find(SETTINGS_DATABASE);
   if (settings !== undefined && index > changeIndexOf(settings)) return false;
   // The samples usually avoid reading the entry.

@@ -193,7 +193,7 @@ Deno.test("backup rejects unsafe database names and fails if there is nothing to
       err,
       /^\.\.\/up: Invalid database name\n.*2 of 3 databases failed: \.\.\/up, \/up\n$/s,
     );
-    assert.deepEqual([files(), files("in")], [["in"], ["stock.db"]]);
+    assert.deepEqual([files(), files("in")], [["in"], ["_walraft.origin", "stock.db"]]);
     node.script = (request, self) =>
       request.path === "/v1/databases" ? answer({ databases: [] }) : whole(request, self);
     assert.match(

@@ -91,8 +91,8 @@ Deno.test("a token cannot access a database dropped before its creation, but old
 });
 
 Deno.test("a drop hides a database from new tokens before the archive has recorded it", async () => {
-  const { bench, issue, reached, reuse } = await start();
-  const older = await issue();
+  const { bench, issue, sign, reached, reuse } = await start();
+  const older = await sign();
   await bench.settle();
   bench.store.beforePut = () => failStore("it is down");
   await reuse();
@@ -101,8 +101,8 @@ Deno.test("a drop hides a database from new tokens before the archive has record
   await bench.cluster.close();
 });
 
-Deno.test("a new token reads the history from before a rollback, until the name is dropped and reused", async () => {
-  const { bench, index, issue, succeeds, reached, reuse } = await start();
+Deno.test("a new signed token reads the history from before a rollback, until the name is dropped and reused", async () => {
+  const { bench, index, sign, succeeds, reached, reuse } = await start();
   await bench.wait(3_000);
   await bench.cluster.finish(
     bench.leader.rollback("main", { target: { index }, keepAs: "undone", timeoutMs }),
@@ -118,17 +118,17 @@ Deno.test("a new token reads the history from before a rollback, until the name 
     await succeeds(node.query({ ...query, format: "json", rowShape: "arrays", timeoutMs })),
     await succeeds(node.openPages("main", index, timeoutMs).then((pages) => pages.close())),
   ];
-  const afterRollback = await issue();
+  const afterRollback = await sign();
   deepStrictEqual([await reached(afterRollback), await fromLog(afterRollback)], [ALL, [true, true]]);
   await reuse();
-  const afterDrop = await issue();
+  const afterDrop = await sign();
   deepStrictEqual([await reached(afterDrop), await fromLog(afterDrop)], [[], [false, false]]);
   await bench.cluster.close();
 });
 
 Deno.test("one database's tokens cannot use up all archive fetches", async () => {
-  const { bench, wallMs, issue, reuse } = await start();
-  const client = await issue();
+  const { bench, wallMs, sign, reuse } = await start();
+  const client = await sign();
   await reuse();
   const backUp = async (node: NodeService) =>
     (await node.backup("main", timeoutMs, undefined, { wallMs })).chunks.return?.();

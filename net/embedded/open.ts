@@ -1,7 +1,6 @@
 import { NodeError } from "../../core/base/errors.ts";
 import { serveOptionsOf } from "../options/node/read_serve_options.ts";
 import { Client } from "../client/client.ts";
-import { randomSecret } from "../common/secret_file.ts";
 import { errorResponse } from "../server/http/error_response.ts";
 import type { HttpHandler, HttpRequest } from "../server/http/http_message.ts";
 import { type RunningNode, startNode } from "../node/start_node.ts";
@@ -26,7 +25,7 @@ export async function openEmbedded(entry: string, options: OpenOptions): Promise
  */
 function defaultToken({ clusterSecret, raftTls, http }: OpenOptions): Pick<OpenOptions, "token"> {
   if (http !== undefined || (clusterSecret === undefined && raftTls === undefined)) return {};
-  return { token: randomSecret() };
+  return { token: crypto.randomUUID() };
 }
 
 /** A client that sends its requests to the in-process node, which forwards them to the leader when necessary. */

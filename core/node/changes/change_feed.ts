@@ -53,7 +53,6 @@ export async function readChanges(deps: ChangeFeedDeps, request: ChangesRequest)
   if (oldest < database.namedAt()) return reset("replaced");
   if (oldest < lastChangeAt(database, database.historyFrom)) return reset("expired");
   if (isReplacedBeforeToken(deps, database, oldest, request.storedTokenMs)) {
-    // A reader that follows the feed can recover from a reset, but a reader of a fixed range cannot.
     if (request.until !== undefined) throw replacedBeforeToken(name);
     return reset("expired");
   }

@@ -59,10 +59,8 @@ export async function runBackup(
     throw new Error(`Database ${database} does not exist; walraft status lists the databases`);
   }
   const entries = database === undefined ? await entriesOf(path) : undefined;
-  const copies = (database === undefined ? [...present.keys()] : [database]).map((name) => ({
-    name,
-    file: path,
-  }));
+  const wanted = database === undefined ? [...present.keys()] : [database];
+  const copies = wanted.map((name) => ({ name, file: path }));
   const files: string[] = [];
   const save = async (
     name: string,
@@ -98,7 +96,7 @@ export async function runBackup(
   const run = { timeMs, databases: listed, files, isCurrent: level === "linearizable" && asOf === undefined };
   const code = await copyEach(copies, context, ({ name }) => saveWithMount.get(name)?.() ?? save(name))
     .catch(async (error) => {
-      // A database that keeps failing must not keep dropped ones in the backup. Its error matters more than this one.
+      // A failing database must not keep dropped ones in the backup. Only the first error is reported.
       if (database === undefined && files.length > 0) await saveOrigin(path, run, context).catch(() => {});
       throw error;
     });
@@ -107,14 +105,21 @@ export async function runBackup(
     const note = await saveOtherSettings(path, listed, call, context);
     if (note !== undefined) output.stdout(`${note}\n`);
   }
+  await noteOmittedSettings(options, context);
+  return code;
+}
+
+async function noteOmittedSettings(
+  { database, path, level }: CopyOptions & StateOptions,
+  context: ClientContext,
+): Promise<void> {
   // Reading the settings needs a leader, which a stale backup must not wait for.
   const note = database === undefined
     ? await omittedWithAll(context)
     : level === "stale"
     ? undefined
     : await omittedWith(database, await inClusterOf(database, context));
-  if (note !== undefined) output[isStandardOutput(path) ? "stderr" : "stdout"](`${note}\n`);
-  return code;
+  if (note !== undefined) context.output[isStandardOutput(path) ? "stderr" : "stdout"](`${note}\n`);
 }
 
 /** A problem with the settings must not prevent the backup of the other databases. */

@@ -66,7 +66,7 @@ Deno.test("service --container publishes every port, or uses the host's network 
     ["", host],
     [alone, "--publish 4001:4001"],
     [`${alone} ${mysql}=127.0.0.1:3306`, host],
-    [`${alone} --join 127.0.0.1:7002`, host],
+    [`${alone} --cluster-secret-file ${SECRET_FILE} --join 127.0.0.1:7002`, host],
     [
       `${known} --join b:7001 ${mysql}=0.0.0.0:3306`,
       "--publish 4001:4001 --publish 7001:7001 --publish 3306:3306",

@@ -130,7 +130,6 @@ for (const hook of ["onPipeline", "onResponse"] as const) {
 Deno.test("an undo needs the permissions of its reads and writes", () =>
   withHistory(1, async ({ db, cluster }) => {
     await db.batch([...SHOP, ...STAMP]);
-    const [closed, gone] = [await db.execute(`${CLOSE} WHERE id = 4`), await db.execute(GONE)];
     const [node, { clock }] = [cluster.node(1), cluster.network];
     const access = openAccess(node, clock, "admin");
     const extensions = [new HranaHttp(new HranaService(node, access, true, clock, new SeededRandom(1)), "0")];
@@ -143,14 +142,21 @@ Deno.test("an undo needs the permissions of its reads and writes", () =>
       const { token } = await connect("admin").createToken({ role: "client", grants: [{ database, right }] });
       return connect(token).database("main");
     };
+    const [reader, writer, owner] = [
+      await withRight("read"),
+      await withRight("write"),
+      await withRight("schema"),
+    ];
+    const [closed, gone] = [await db.execute(`${CLOSE} WHERE id = 4`), await db.execute(GONE)];
     const before = await stateOf(db);
+    await rejects(undo(await withRight("schema"), gone.index), /requires an older token or an admin token/);
     await rejects(findChanges(await withRight("schema", "other"), {}), { code: "forbidden" });
-    await planUndo(await withRight("read"), gone.index);
-    await rejects(undo(await withRight("read"), gone.index), { code: "read_only" });
-    await rejects(undo(await withRight("write"), closed.index), { code: "forbidden" });
+    await planUndo(reader, gone.index);
+    await rejects(undo(reader, gone.index), { code: "read_only" });
+    await rejects(undo(writer, closed.index), { code: "forbidden" });
     deepEqual(await stateOf(db), before);
-    await undo(await withRight("write"), gone.index);
-    await undo(await withRight("schema"), closed.index);
+    await undo(writer, gone.index);
+    await undo(owner, closed.index);
     match((await stateOf(db)).ticket!, /lamp[^]*'new'/);
   }));
 

@@ -33,8 +33,10 @@ Deno.test({
       await page.click("Sign in");
       return page;
     };
-    const openWith = async (...grants: Grant[]) =>
-      open((await client.createToken({ role: "client", grants })).token);
+    const issue = async (...grants: Grant[]) => (await client.createToken({ role: "client", grants })).token;
+    // A token reads only the history since its creation.
+    const readerToken = await issue({ database: "shop", right: "read" });
+    const ownerToken = await issue({ database: "shop", right: "schema" });
     await shop.batch([
       `CREATE TABLE "<b>item</b>" (id INTEGER PRIMARY KEY, "<u>name</u>", price)`,
       `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30)
@@ -73,7 +75,7 @@ Deno.test({
     });
 
     await test.step("actions that the token cannot perform are hidden", async () => {
-      const reader = await openWith({ database: "shop", right: "read" });
+      const reader = await open(readerToken);
       await reader.see("Browse rows");
       await reader.page.evaluate(`location.hash = "${beforeDelete}"`);
       await reader.click("Later changes");
@@ -83,7 +85,7 @@ Deno.test({
       await reader.click("<b>item</b>");
       await reader.see("<img src=x> 7");
       await reader.see("This view is read-only");
-      await (await openWith({ database: "blog", right: "read" })).see(
+      await (await open(await issue({ database: "blog", right: "read" }))).see(
         "not allowed to view the history of shop",
       );
     });
@@ -120,7 +122,7 @@ Deno.test({
     });
 
     await test.step("a token that cannot create databases restores in place after confirmation", async () => {
-      const owner = await openWith({ database: "shop", right: "schema" });
+      const owner = await open(ownerToken);
       await owner.see("Changes before");
       await owner.page.evaluate(`location.hash = "${beforeDelete}"`);
       await owner.click("Keep this, undo later changes…");

@@ -97,7 +97,7 @@ const TYPES: readonly Case[] = [
   [
     "SELECT COLUMN_TYPE, COLUMN_DEFAULT FROM information_schema.COLUMNS WHERE TABLE_NAME = 'd' AND ORDINAL_POSITION > 1",
     "tinyint(1),1;varbinary(4),0x6162;decimal(5,2) unsigned,1.50;decimal(10,0),;datetime,2020-01-02 00:00:00;tinytext,;" +
-    "int unsigned,7;char(1),CONCAT('', 'y')",
+    "int(10) unsigned zerofill,0000000007;char(1),CONCAT('', 'y')",
   ],
   "INSERT INTO d (id) VALUES (1)",
   ["SELECT id FROM d WHERE v = x'6162' AND at = '2020-01-02' AND u = 1.5", "1"],

@@ -244,7 +244,7 @@ export class PacketClient {
   }
 }
 
-const TEXT = new TextDecoder();
+const TEXT = new TextDecoder("utf-8", { ignoreBOM: true });
 const UNSIGNED_FLAG = 0x20;
 const INTEGER_BYTES: ReadonlyMap<number, number> = new Map([
   [ColumnType.tiny, 1],

@@ -89,7 +89,7 @@ Deno.test("only a condition on an information_schema column selects another data
 
     // A user table's column must not be mistaken for the information_schema column with the same name.
     const joined = "FROM note n JOIN information_schema.TABLES i ON i.TABLE_NAME = 'note' WHERE";
-    deepStrictEqual(await client.rows(`SELECT n.of ${joined} n.table_schema = 'b'`), [["a"]]);
+    deepStrictEqual(await client.rows(`SELECT n.of ${joined} n.table_schema = 'b'`), [["a"], ["a"]]);
     const rejected = await client.query(`SELECT n.of ${joined} i.table_schema = 'b'`);
     strictEqual("error" in rejected && rejected.error, 1235);
   });

@@ -8,11 +8,6 @@ export const PROTOCOL_LIMITS = {
   dqliteConnectionCountMax: 4_096,
   /** Maximum number of prepared statements per connection. It is MySQL's default, which driver caches rely on. */
   preparedStatementsMax: 16_382,
-  /**
-   * Maximum number of databases that a MySQL schema query reads, at a few milliseconds each. If there are
-   * more, it reads only the named databases or the current one. A fleet has no such limit.
-   */
-  mysqlSchemaDatabasesMax: 200,
   /** Maximum total length of the prepared statements of one connection, which are held in memory. */
   preparedCharactersMax: 16 * MIB,
 

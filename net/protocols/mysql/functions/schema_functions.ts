@@ -61,7 +61,7 @@ export function triggerOf(sql: string, name: string, table: string): Readonly<Re
 
 /** See `forms/columns.ts`. */
 const TYPE_NAME =
-  /^(?:json|\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\)|(?:decimal|float|double)\S* unsigned)$/;
+  /^(?:json|\w*int(?: unsigned)?|(?:var)?binary(?:\(\d+\))?|set\([^]*\)|(?:decimal|float|double)\S* unsigned|\S+ unsigned zerofill)$/;
 
 /** Returns the column's MySQL type if SQLite stores the column under a different type name. */
 export function mysqlTypeOf(column: ColumnText): string | undefined {

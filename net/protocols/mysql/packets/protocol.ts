@@ -78,6 +78,7 @@ export const ColumnFlag = {
   primaryKey: 0x2,
   longText: 0x10,
   unsigned: 0x20,
+  zerofill: 0x40,
   binary: 0x80,
   enum: 0x100,
   autoIncrement: 0x200,

@@ -16,7 +16,7 @@ import { decimalOf, doubleText } from "../values/decimals.ts";
 import { printedTemporal } from "../values/temporals.ts";
 import { HEAD_BYTES, PACKET_BYTES_MAX, PacketWriter } from "./packet_writer.ts";
 import { PayloadReader } from "./payload_reader.ts";
-import { ColumnType, Status } from "./protocol.ts";
+import { ColumnFlag, ColumnType, Status } from "./protocol.ts";
 import { describedColumns, HAS_NULL, hasOwnFormat, type ResultColumns, writeEof } from "./result_columns.ts";
 
 export const NULL_VALUE = 0xfb;
@@ -188,7 +188,9 @@ export class MysqlResultWriter implements ResultWriter {
     this.#result.clear();
   }
 
-  #digits(text: string, seen: number): void {
+  #digits(given: string, seen: number): void {
+    const width = this.#declared[this.#column]?.width;
+    const text = width === undefined || !/^\d/.test(given) ? given : given.padStart(width, "0");
     this.#saw(seen);
     this.#rows.count(text.length);
     this.#rows.ascii(text);
@@ -217,10 +219,11 @@ export function writeTextRow(
     const digits = ASCII.decode(reader.counted());
     if (column.type === ColumnType.bit) return writeBits(writer, digits, column.bytesMax);
     if (column.type === ColumnType.year) return writer.text(digits.padStart(4, "0"));
-    if (column.decimals !== ANY_DECIMALS) {
-      return writer.text(decimalOf(Number(digits)).toFixed(column.decimals));
-    }
-    writer.text(doubleText(Number(Number(digits).toPrecision(FLOAT_DIGITS))));
+    const text = column.decimals === ANY_DECIMALS
+      ? doubleText(Number(Number(digits).toPrecision(FLOAT_DIGITS)))
+      : decimalOf(Number(digits)).toFixed(column.decimals);
+    const isPadded = (column.flags & ColumnFlag.zerofill) !== 0 && !text.startsWith("-");
+    writer.text(isPadded ? text.padStart(column.bytesMax, "0") : text);
   });
 }
 

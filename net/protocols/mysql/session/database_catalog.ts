@@ -1,5 +1,4 @@
 import { NodeError } from "../../../../core/base/errors.ts";
-import { LIMITS } from "../../../../core/base/limits.ts";
 import type { Databases } from "../../../../core/service/databases.ts";
 import { type Fleet, otherClusters, ownState } from "../../../../core/service/fleet.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
@@ -26,15 +25,11 @@ export interface CatalogQuery {
   readonly used: readonly string[];
   /** Whether it asks for the schema of every database that its conditions allow. */
   readonly readsEach: boolean;
-  /** Whether it also reads the client's tables, which confines it to one database. */
-  readonly isJoin: boolean;
 }
 
 export interface Catalog {
   /** The databases that the query can match, and possibly others, in order. */
   readonly databases: readonly string[];
-  /** The maximum number of databases whose schemas the query may read without naming them. */
-  readonly readsMax: number;
   /** The databases of which the query may use only the names. */
   readonly unreadable?: FleetNames["unreadable"];
   readonly warnings?: readonly Warning[];
@@ -42,10 +37,8 @@ export interface Catalog {
 
 /** Beyond this many names, a listing is cheaper than asking each name's owner. */
 const NAMED_MAX = 16;
-const JOIN_WARNING: Warning = {
-  code: 1105,
-  message: "In a join with your tables, information_schema covers only their database",
-};
+/** Reading a schema takes a few milliseconds. Beyond this many databases, a query skips those that it cannot match. */
+const UNFILTERED_MAX = 200;
 
 /** Lists this cluster's databases. A cluster that has left its fleet has none. */
 export async function ownDatabases(node: CatalogDeps["node"]): Promise<string[]> {
@@ -61,9 +54,8 @@ export async function catalogFor(
   const own = await ownDatabases(node);
   const view = node.hasFleetStore() ? await node.fleetView("stale") : undefined;
   const others = otherClusters(view);
-  const readsMax = LIMITS.mysqlSchemaDatabasesMax;
-  if (others.length === 0 && !view?.isRestoring && !view?.hasLost) return { databases: own, readsMax };
-  const { text, parameters, readsEach, isJoin, used } = query;
+  if (others.length === 0 && !view?.isRestoring && !view?.hasLost) return { databases: narrowed(own, query) };
+  const { text, parameters, readsEach, used } = query;
   const known = new KnownNames(node, own);
   const schemata = schemataOf(text, parameters);
   const compared = comparedSchemas(text, parameters).map(({ value }) => value);
@@ -76,19 +68,14 @@ export async function catalogFor(
     (schemasOf(text, parameters, [...known.databases, ...SYSTEM_SCHEMAS]) === undefined ||
       hasOpenBranch(text, parameters));
   const granted = exactGrants(principal);
-  const isComplete = (hasNamed && schemata !== undefined && (!isOpen || isJoin)) ||
+  const isComplete = (hasNamed && schemata !== undefined && !isOpen) ||
     (granted !== undefined && await known.tryLookUp(granted).catch(needsListing) &&
       !granted.some((name) => known.denied.has(name)));
-  const complete = { readsMax: Infinity, ...isOpen && isJoin && { warnings: [JOIN_WARNING] } };
   if (isComplete) {
     await known.lookUp(used, isUsable);
-    return { ...complete, databases: [...known.databases].sort() };
+    return { databases: [...known.databases].sort() };
   }
   const indirect = indirectSchemas(text, parameters);
-  const narrowed = (names: string[]): string[] =>
-    indirect === undefined || !readsEach || names.length <= readsMax
-      ? names
-      : names.filter((name) => used.includes(name) || indirect.some((value) => resembles(value, name)));
   const all = await fleet?.listDatabases().catch(async (error) => {
     if (!isUnavailable(error) || indirect === undefined) throw error;
     await known.lookUp(used, isUsable);
@@ -96,19 +83,24 @@ export async function catalogFor(
     if (!await known.hasSpelled(indirect)) throw error;
   });
   if (all !== undefined) {
-    const warnings = [...complete.warnings ?? [], ...readsEach ? await omissions(all, query, node) : []];
+    const warnings = readsEach ? await omissions(all, query, node) : [];
     return {
-      readsMax: Infinity,
-      databases: narrowed(all.names),
+      databases: narrowed(all.names, query),
       unreadable: all.unreadable,
       ...warnings.length > 0 && { warnings },
     };
   }
   await known.lookUp(used, isUsable);
-  const databases = narrowed([...known.databases].sort());
+  const databases = narrowed([...known.databases].sort(), query);
   const message = `The result covers only cluster ${view!.cluster}; ` +
     `the fleet's other databases are in ${others.join(", ")}`;
-  return { databases, readsMax, warnings: [{ code: 1105, message }] };
+  return { databases, warnings: [{ code: 1105, message }] };
+}
+
+function narrowed(names: string[], { text, parameters, readsEach, used }: CatalogQuery): string[] {
+  const indirect = readsEach && names.length > UNFILTERED_MAX ? indirectSchemas(text, parameters) : undefined;
+  if (indirect === undefined) return names;
+  return names.filter((name) => used.includes(name) || indirect.some((value) => resembles(value, name)));
 }
 
 /**

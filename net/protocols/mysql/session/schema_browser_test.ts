@@ -1,6 +1,5 @@
 import { match } from "node:assert/strict";
 import { NodeError } from "../../../../core/base/errors.ts";
-import { LIMITS } from "../../../../core/base/limits.ts";
 import type { FleetView } from "../../../../core/service/fleet.ts";
 import { MysqlSessions } from "../../../../tests/support/mysql_sessions.ts";
 
@@ -72,7 +71,7 @@ Deno.test("DATA_FREE and OPTIMIZE TABLE report the space that VACUUM returns", a
   match(String(await a.query("OPTIMIZE TABLE t")), /Not needed/);
 });
 
-Deno.test("a listing reads a limited number of databases, and never hides a failed read", async () => {
+Deno.test("a listing reads every database that it can match, and never hides a failed read", async () => {
   await using sessions = await MysqlSessions.start();
   const a = sessions.connect();
   await sessions.createDatabase("shop");
@@ -81,10 +80,22 @@ Deno.test("a listing reads a limited number of databases, and never hides a fail
   sessions.faults.query = (request) =>
     request.database === "shop" ? Promise.reject(new NodeError("no_leader", "Failed")) : node.query(request);
   await a.expect(columns, 1290);
-  const [main, shop] = await node.listDatabases("stale");
-  sessions.faults.listDatabases = () =>
-    Promise.resolve([main, ...Array(LIMITS.mysqlSchemaDatabasesMax).fill(shop)]);
-  await a.expect(columns, "main");
+  const names = ["main", ...Array.from({ length: 300 }, (_, at) => `n${at}`), "shop"];
+  sessions.faults.listDatabases = () => Promise.resolve(names.map((name) => ({ name }) as never));
+  await a.expect(columns, 1290);
+  await a.expect(`${columns} WHERE LOWER(TABLE_SCHEMA) = 'main'`, "main");
+  sessions.faults.query = (request) => node.query(request);
+  await a.expect(columns, "main|shop");
+  await a.expect(`${TABLES} WHERE TABLE_SCHEMA = 'main' OR TABLE_NAME = 't'`, "main|shop");
+});
+
+Deno.test("a join with the client's tables includes the schemas of other databases", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await sessions.createDatabase("shop");
+  await a.expect(`${TABLES} LEFT JOIN t ON 0`, "main|shop", 0);
+  await a.expect(`${TABLES} LEFT JOIN t ON 0 WHERE TABLE_SCHEMA IN ('main', 'shop')`, "main|shop", 0);
+  await a.expect(`${TABLES} LEFT JOIN t ON 0 WHERE TABLE_SCHEMA = DATABASE()`, "main", 0);
 });
 
 Deno.test("a query reads all of a large fleet's schemas", async () => {
@@ -95,7 +106,7 @@ Deno.test("a query reads all of a large fleet's schemas", async () => {
   sessions.faults.hasFleetStore = () => true;
   const names = [
     "main",
-    ...Array.from({ length: 2 * LIMITS.mysqlSchemaDatabasesMax }, (_, at) => `n${at}`),
+    ...Array.from({ length: 400 }, (_, at) => `n${at}`),
     "shop",
   ];
   const a = sessions.connect(1, {

@@ -17,8 +17,16 @@ interface Shown {
   readonly database: string;
   /** Whether the query describes a temporary table. */
   readonly isTemporary: boolean;
+  readonly creation?: Creation | undefined;
+}
+
+/** The variants of SHOW CREATE TABLE for a permanent table. */
+export interface Creation {
+  readonly table: string;
   /** The query to run instead if `table` is a view. mysqldump recognizes a view by the result's column names. */
-  readonly ifView?: { readonly table: string; readonly text: string } | undefined;
+  readonly viewText: string;
+  /** Returns the query that reports these types, by column name, in place of the declared ones. */
+  readonly withTypes: (types: ReadonlyMap<string, string>) => string;
 }
 
 /** The unquoted names in a SHOW statement. */
@@ -29,6 +37,8 @@ interface Named {
   readonly isTemporary?: boolean;
   /** The internal name, if the table is a system table. */
   readonly system: string | undefined;
+  /** See `Creation.withTypes`. */
+  readonly types?: ReadonlyMap<string, string>;
 }
 
 const NAME = "(?:`(?:[^`]|``)+`|'(?:[^']|'')+'|[^\\s`'(),;.]+)";
@@ -88,6 +98,17 @@ const DATABASE_COLLATION = `CASE ${
 const KEY_PARTS = `group_concat(coalesce(${inTicks("COLUMN_NAME")} || coalesce('(' || SUB_PART || ')', ''),
   '(' || EXPRESSION || ')') || iif(COLLATION = 'D', ' DESC', ''), ',' ORDER BY SEQ_IN_INDEX)`;
 
+/** The table's rows of `information_schema.COLUMNS`. `new_type` replaces a declared type, unless it is NULL. */
+const SHOWN_COLUMNS = (named: Named): string => {
+  const cases = [...named.types ?? []].map(([name, type]) => `WHEN ${quoted(name)} THEN ${quoted(type)}`);
+  const type = cases.length === 0 ? "NULL" : `CASE COLUMN_NAME ${cases.join(" ")} END`;
+  return `(SELECT ORDINAL_POSITION, COLUMN_NAME, GENERATION_EXPRESSION, IS_NULLABLE, COLUMN_DEFAULT, EXTRA, COLUMN_COMMENT,
+      new_type, coalesce(new_type, COLUMN_TYPE) AS COLUMN_TYPE, coalesce(new_type, DATA_TYPE) AS DATA_TYPE,
+      CASE WHEN new_type IS NULL THEN COLLATION_NAME WHEN new_type = 'longtext' OR new_type LIKE 'varchar%'
+        THEN coalesce(COLLATION_NAME, '${EXACT_COLLATION}') END AS COLLATION_NAME
+    FROM (SELECT *, ${type} AS new_type FROM information_schema.COLUMNS WHERE ${ofTable(named)}))`;
+};
+
 /** Emits one line per column and key, the format that SQLAlchemy and JDBC drivers parse. */
 const CREATE_TABLE = (
   named: Named,
@@ -117,7 +138,7 @@ const CREATE_TABLE = (
       || CASE WHEN COLUMN_DEFAULT IS NULL THEN
           iif(IS_NULLABLE = 'NO' OR GENERATION_EXPRESSION <> '' OR DATA_TYPE = 'json' OR DATA_TYPE LIKE '%text' OR DATA_TYPE LIKE '%blob', '',
             iif(DATA_TYPE = 'timestamp', ' NULL', '') || ' DEFAULT NULL')
-        WHEN COLUMN_DEFAULT LIKE 'CURRENT!_TIMESTAMP%' ESCAPE '!' THEN ' DEFAULT ' || COLUMN_DEFAULT
+        WHEN COLUMN_DEFAULT LIKE 'CURRENT!_TIMESTAMP%' ESCAPE '!' AND new_type IS NULL THEN ' DEFAULT ' || COLUMN_DEFAULT
         WHEN EXTRA LIKE 'DEFAULT!_GENERATED%' ESCAPE '!' THEN ' DEFAULT (' || COLUMN_DEFAULT || ')'
         WHEN DATA_TYPE = 'bit' AND json_valid(COLUMN_DEFAULT)
           OR COLUMN_DEFAULT LIKE '0x%' AND (DATA_TYPE LIKE '%binary' OR DATA_TYPE LIKE '%blob') THEN ' DEFAULT ' || COLUMN_DEFAULT
@@ -125,7 +146,7 @@ const CREATE_TABLE = (
       || iif(EXTRA = 'auto_increment', ' AUTO_INCREMENT', '')
       || iif(EXTRA LIKE '%on update%', ' ON UPDATE ' || substr(EXTRA, instr(EXTRA, 'on update ') + 10), '')
       || ${commented(" COMMENT ", "COLUMN_COMMENT")} AS line
-    FROM information_schema.COLUMNS WHERE ${ofTable(named)}
+    FROM ${SHOWN_COLUMNS(named)}
     UNION ALL SELECT iif(INDEX_NAME = 'PRIMARY', 10000, 10001 + NON_UNIQUE), '  '
       || CASE WHEN INDEX_NAME = 'PRIMARY' THEN 'PRIMARY KEY'
         ELSE iif(INDEX_TYPE = 'FULLTEXT', 'FULLTEXT ', iif(NON_UNIQUE, '', 'UNIQUE ')) || 'KEY ' || ${
@@ -259,14 +280,16 @@ export function shown(
     const named = namedIn(match.groups ?? {}, current, full !== undefined);
     const isTemporary = [COLUMNS, INDEXES, CREATE_TABLE].includes(select) &&
       hasTemporary(named.database, named.table);
-    const ifView = select === CREATE_TABLE && !isTemporary
-      ? { table: named.table, text: CREATE_VIEW(named) }
-      : undefined;
+    const creation: Creation | undefined = select !== CREATE_TABLE || isTemporary ? undefined : {
+      table: named.table,
+      viewText: CREATE_VIEW(named),
+      withTypes: (types) => filtered(select({ ...named, types }), like, where),
+    };
     return {
       text: filtered(select({ ...named, isTemporary }), like, where),
       database: named.database,
       isTemporary,
-      ifView,
+      creation,
     };
   }
   throw unsupported(`SHOW ${head}`);

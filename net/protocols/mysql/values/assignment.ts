@@ -125,7 +125,7 @@ function ruleOf(to: Destination): Rule | undefined {
   const [, name = "", size, decimals] = DECLARED.exec(declared)!;
   const length = Number(size ?? Infinity);
   const scale = Math.min(Number(decimals ?? 0), DECIMAL_SCALE_MAX);
-  const isUnsigned = declared.endsWith("unsigned");
+  const isUnsigned = /unsigned(?: zerofill)?$/.test(declared);
   if (name === "enum" || name === "set") return choice(membersOf(declared), name === "set", to);
   if (name === "year") return year;
   if (name === "bit") return bits(Math.min(Number(size ?? 1), 64));
@@ -195,6 +195,8 @@ function inexact(digits: string): Misfit {
  */
 function numeric(kind: "integer" | "decimal" | "double", rule: Rule): Rule {
   return (value, from) => {
+    // SQLite would store a negative zero as a REAL.
+    if (value === 0 && kind !== "double") return rule(0, from);
     if (typeof value === "number" || typeof value === "bigint") return rule(value, from);
     if (from.kind === "json") {
       const scalar = textOf(value).replace(/^"(.*)"$/, "$1").replace(/^true$/, "1").replace(/^false$/, "0");

@@ -112,6 +112,7 @@ export const TIME: TemporalType = { kind: "time", scale: 0 };
 /** The largest scales that MySQL allows. */
 export const DECIMAL_SCALE_MAX = 30;
 export const TEMPORAL_SCALE_MAX = 6;
+const DISPLAY_WIDTH_MAX = 255;
 
 export function isTemporal(type: MysqlType): type is TemporalType {
   return type.kind === "date" || type.kind === "datetime" || type.kind === "time";
@@ -152,7 +153,9 @@ export function typeOfValue(value: SqlParameter): MysqlType {
   if (typeof value === "string") return suitsNocase(value) ? ASCII_TEXT : TEXT;
   if (value instanceof Uint8Array) return BINARY;
   if (typeof value === "object") return DOUBLE;
-  return typeof value !== "number" || Number.isSafeInteger(value) ? BIGINT : DOUBLE;
+  return typeof value !== "number" || (Number.isSafeInteger(value) && !Object.is(value, -0))
+    ? BIGINT
+    : DOUBLE;
 }
 
 const DECLARED = /^(\w*)[^(]*(?:\(\s*(\d+)\s*(?:,\s*(\d+)\s*)?\))?/;
@@ -226,6 +229,15 @@ export function typeOfDeclared(declared: string, collation: Collation, order?: T
   if (/char|clob|text/.test(name)) return text;
   if (/blob|binary/.test(name)) return BINARY;
   return /real|floa|doub/.test(name) ? DOUBLE : UNKNOWN;
+}
+
+/** Returns the number of characters to which a type such as `int(5) unsigned zerofill` pads its values. */
+export function zerofillWidth(declared: string): number | undefined {
+  if (!/[ ,]zerofill(?:,exact)?$/.test(declared)) return undefined;
+  const [, name, size, scale = "0"] = DECLARED.exec(declared)!;
+  if (size === undefined) return name === "float" ? 12 : 22;
+  // The size of a DECIMAL excludes its point.
+  return Math.min(Number(size), DISPLAY_WIDTH_MAX) + Number(name === "decimal" && scale !== "0");
 }
 
 export function hasAnyForm(type: MysqlType): boolean {

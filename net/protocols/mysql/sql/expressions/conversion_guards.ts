@@ -158,7 +158,7 @@ function outOfRange(
   size: number,
 ): string | undefined {
   const sql = operand(value);
-  const isUnsigned = declared.endsWith("unsigned");
+  const isUnsigned = /unsigned(?: zerofill)?$/.test(declared);
   if (declared.startsWith("year")) return `${sql} NOT BETWEEN 1901 AND 2155 AND ${sql} <> 0`;
   if (declared.startsWith("bit")) return `${sql} >> ${Math.min(size, 63)} <> 0`;
   if (type.kind === "decimal") {

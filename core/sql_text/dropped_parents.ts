@@ -20,12 +20,14 @@ import {
 import {
   childOf,
   descendantsOf,
-  findReferringTable,
   hasKey,
   isOrphan,
   keyText,
   type Reference,
   referencesTo,
+  referringTables,
+  type Schema,
+  shadowTablesOf,
   type TextQuery,
 } from "./table_references.ts";
 import { tableUsesOf } from "./table_uses.ts";
@@ -147,10 +149,15 @@ export class DroppedParents {
 
   #beforeDrop(name: string, schema: string | undefined, areOn: boolean, isAlone: boolean): boolean {
     const { copies, drops } = this.state;
-    const isReferenced = areOn && this.#isPermanent(name, schema) &&
-      findReferringTable(this.#query, name) !== undefined;
-    const exists = isReferenced && this.#query(IS_PERMANENT, [name]).length > 0;
-    if (exists && !drops.some((drop) => drop.name === name)) {
+    const place = this.#isPermanent(name, schema) ? "main" : "temp";
+    const exists = areOn && this.#query(place === "main" ? IS_PERMANENT : IS_TEMPORARY, [name]).length > 0;
+    const referring = exists ? referringTables(this.#query, name, place) : [];
+    const other = referring.find((table) => foldCase(table) !== name);
+    if (exists) this.#requireUnreferencedShadows(name, place);
+    if (other !== undefined && place === "temp") {
+      throw failure(name, `rows of ${other} refer to it; drop ${other} or DELETE its rows first`);
+    }
+    if (other !== undefined && !drops.some((drop) => drop.name === name)) {
       const drop: Drop = { name, oldOrphans: this.#orphansOf(name), holders: [] };
       const child = this.#findChild(drop, hasKey);
       if (child !== undefined && isAlone) throw stillReferenced(name, child);
@@ -161,7 +168,17 @@ export class DroppedParents {
       }
     }
     this.#setCopies(without(copies, name));
-    return exists;
+    // A cascade within the table would fire its triggers, which can change other tables.
+    return referring.length > 0;
+  }
+
+  /** A virtual table drops its shadow tables itself, and a copy cannot take their names. */
+  #requireUnreferencedShadows(name: string, schema: Schema): void {
+    for (const shadow of shadowTablesOf(this.#query, name, schema)) {
+      const [child] = referringTables(this.#query, shadow, schema);
+      if (child === undefined) continue;
+      throw failure(name, `rows of ${child} refer to its shadow table ${shadow}; DELETE those rows first`);
+    }
   }
 
   #beforeCreate(name: string, schema: string | undefined): void {
@@ -287,7 +304,7 @@ function stillReferenced(table: string, child: string): NodeError {
   return failure(
     table,
     `rows of ${child} refer to it. To keep them, put the statements that copy all of its rows, drop it and replace it ` +
-      "in one transaction or batch. Otherwise, DELETE its rows first",
+      "in one transaction or batch, and do not rename it first. Otherwise, DELETE its rows first",
   );
 }
 

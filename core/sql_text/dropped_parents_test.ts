@@ -1,6 +1,7 @@
 /** Rebuilds that involve several tables, names or savepoints. `tests/support/rebuild_cases.ts` has the kinds of copies. */
-import { deepEqual, match } from "node:assert/strict";
+import { deepEqual, match, throws } from "node:assert/strict";
 import { SqlDatabase } from "../../tests/support/sql_database.ts";
+import { statementsOf } from "./statements.ts";
 
 const COLUMNS = "(id INTEGER PRIMARY KEY, v)";
 const SCHEMA = [
@@ -132,3 +133,52 @@ for (const [isAccepted, cases] of [[true, ACCEPTED], [false, REJECTED]] as const
     });
   }
 }
+
+Deno.test("DROP TABLE changes no table that refers to a shadow table, a temporary table or an odd name", async () => {
+  const database = await SqlDatabase.open();
+  const parent = (name: string) => [
+    `CREATE TABLE ${name} (id INTEGER PRIMARY KEY)`,
+    `INSERT INTO ${name} VALUES (1)`,
+  ];
+  const cases: readonly (readonly [dropped: string, referenced: string, setUp: string[]])[] = [
+    ["Doc", "doc_content", [
+      "CREATE VIRTUAL TABLE doc USING fts5 (a)",
+      "INSERT INTO doc (rowid, a) VALUES (1, 'a')",
+    ]],
+    ["a_box", "a_box_rowid", [
+      "CREATE VIRTUAL TABLE a_box USING rtree (id, x, y)",
+      "INSERT INTO a_box VALUES (1, 0, 1)",
+    ]],
+    ["\u00a0p", "\u00a0p", parent("\u00a0p")],
+    ["\u3000", "\u3000", parent("\u3000")],
+    ["\ufeffq", "q", parent("q")],
+    ["t", "t", parent("temp.t")],
+  ];
+  for (const [dropped, referenced, setUp] of cases) {
+    const child = [
+      `CREATE ${dropped === "t" ? "TEMP" : ""} TABLE child (id REFERENCES ${referenced} ON DELETE CASCADE)`,
+      "INSERT INTO child VALUES (1)",
+    ];
+    throws(
+      () => database.batch([...setUp, ...child, `DROP TABLE ${dropped}`]),
+      /rows of child refer/,
+      dropped,
+    );
+    database.batch([...setUp, ...child, "DELETE FROM child", `DROP TABLE ${dropped}`, "DROP TABLE child"]);
+  }
+  deepEqual([...statementsOf("DROP TABLE p\u00a0 ;")].map(({ text }) => text), ["DROP TABLE p\u00a0"]);
+});
+
+Deno.test("DROP TABLE fires no trigger through a cascade within the table", async () => {
+  const database = await SqlDatabase.open();
+  database.batch(["CREATE TABLE kept (a)", "INSERT INTO kept VALUES (1)"]);
+  for (const kind of ["", "TEMP"]) {
+    database.batch([
+      `CREATE ${kind} TABLE tree (id INTEGER PRIMARY KEY, parent REFERENCES tree ON DELETE CASCADE)`,
+      "INSERT INTO tree VALUES (1, NULL), (2, 1)",
+      `CREATE ${kind} TRIGGER pruned AFTER DELETE ON tree BEGIN DELETE FROM kept; END`,
+      "DROP TABLE tree",
+    ]);
+    deepEqual(await database.rows("SELECT * FROM kept"), [[1]], kind);
+  }
+});

@@ -30,7 +30,8 @@ const charactersOf = (pattern: RegExp): readonly boolean[] =>
 const WORD_PARTS = charactersOf(/[\w$]/);
 const NUMBER_PARTS = charactersOf(/[\w.]/);
 const SPACES = charactersOf(/\s/);
-const isSpace = (code: number): boolean => SPACES[code] ?? /[\s\uFEFF]/.test(String.fromCharCode(code));
+/** SQLite skips a byte order mark. Other non-ASCII characters, even spaces, belong to names. */
+const isSpace = (code: number): boolean => SPACES[code] ?? code === 0xfeff;
 const isWordPart = (code: number): boolean => code >= 0x80 || WORD_PARTS[code] === true;
 
 const GAP: TokenStart = { kind: "gap", takes: isSpace };
@@ -94,6 +95,13 @@ export function skipBlank(sql: string, start: number): number {
     const found = sql.indexOf(closing, position + 2);
     position = found < 0 ? sql.length : found + closing.length;
   }
+}
+
+/** Like `trimEnd`, but keeps the non-ASCII spaces, which may end a name. */
+export function withoutTrailingSpace(sql: string): string {
+  let end = sql.length;
+  while (SPACES[sql.charCodeAt(end - 1)] === true) end -= 1;
+  return sql.slice(0, end);
 }
 
 /** Returns the offset after any leading whitespace, comments and semicolons. */

@@ -1,6 +1,14 @@
 import { LIMITS } from "../base/limits.ts";
 import { parseControl } from "./control.ts";
-import { CLOSINGS, startOfStatement, tokenAt, type TokenKind, tokensOf, unquote } from "./sql_tokens.ts";
+import {
+  CLOSINGS,
+  startOfStatement,
+  tokenAt,
+  type TokenKind,
+  tokensOf,
+  unquote,
+  withoutTrailingSpace,
+} from "./sql_tokens.ts";
 import type { StatementOptions } from "./statement_options.ts";
 
 /**
@@ -204,7 +212,7 @@ export class StatementScanner {
     this.#countLinesTo(draft.start);
     const line = this.#keptLength === 0 ? this.#line : this.#keptLine;
     const { parameterCount } = draft;
-    const text = (this.#takeKept() + this.#text.slice(draft.start, end)).trimEnd();
+    const text = withoutTrailingSpace(this.#takeKept() + this.#text.slice(draft.start, end));
     const kind = kindOf(draft, text);
     const keyword = kind === undefined ? "" : draft.firstWord;
     return {

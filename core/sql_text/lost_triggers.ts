@@ -1,7 +1,7 @@
 /** Finds the triggers that migrations lose. SQLite drops a table's triggers with it, even if the table is rebuilt. */
 import { foldCase } from "./sql_tokens.ts";
 import { quoteName } from "./quote_name.ts";
-import { droppedTableOf, schemaStatementOf } from "./temporary_names.ts";
+import { schemaStatementOf } from "./temporary_names.ts";
 
 export const SELECT_TRIGGERS =
   `SELECT name, tbl_name AS "table", sql FROM main.sqlite_schema WHERE type = 'trigger'`;
@@ -16,11 +16,6 @@ interface Followed extends StoredTrigger {
   /** The lowercase names that its table has had during the current migration. The last is the current one. */
   tables: string[];
   state: "present" | "dropped" | "lost";
-}
-
-/** Whether the statements could lose a trigger, so that the caller must read the existing ones. */
-export function mayLoseTriggers(statements: readonly string[]): boolean {
-  return statements.some((sql) => droppedTableOf(sql) !== undefined);
 }
 
 /**

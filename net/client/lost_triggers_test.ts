@@ -67,11 +67,70 @@ Deno.test("a migrator rejects a rebuild that loses a trigger, until a later migr
     }
   }));
 
+async function deploy(migrations: string[][], query = "SELECT b FROM t"): Promise<void> {
+  const db = local({ shop: { default: procedures({ one: () => 1 }, { migrations }) } });
+  await db.query(query).finally(() => db.close());
+}
+
 Deno.test("a module's migration cannot lose a trigger", async () => {
-  const deploy = async (migrations: string[][]) => {
-    const db = local({ shop: { default: procedures({ one: () => 1 }, { migrations }) } });
-    await db.query("SELECT b FROM t").finally(() => db.close());
-  };
   match(await deploy([FIRST, REBUILD]).then(() => "", String), LOST);
   await deploy([FIRST, REBUILD, [TRIGGER]]);
 });
+
+const POSTS = [
+  "CREATE TABLE post (id TEXT PRIMARY KEY, body TEXT)",
+  "INSERT INTO post (rowid, id, body) VALUES (2, 'b', 'banana'), (3, 'c', 'cherry')",
+  "CREATE VIRTUAL TABLE search USING fts5 (body, content = 'post')",
+  "INSERT INTO search (search) VALUES ('rebuild')",
+];
+const BOTS = ["CREATE TABLE bot (id INTEGER PRIMARY KEY)", "CREATE TABLE message (bot REFERENCES bot)"];
+const BROKEN_REBUILDS = [
+  {
+    first: POSTS,
+    rebuild: [
+      "CREATE TABLE n (id TEXT PRIMARY KEY, body TEXT NOT NULL)",
+      "INSERT INTO n SELECT * FROM post",
+      "DROP TABLE post",
+      "ALTER TABLE n RENAME TO post",
+    ],
+    problem:
+      /index search pointing at other rows of post.*\nINSERT INTO "search" \("search"\) VALUES \('rebuild'\);$/,
+    repair: [POSTS[3]!],
+  },
+  {
+    first: BOTS,
+    rebuild: [
+      "ALTER TABLE bot RENAME TO old_bot",
+      BOTS[0]!,
+      "INSERT INTO bot SELECT * FROM old_bot",
+      "DROP TABLE old_bot",
+    ],
+    problem: /leave message referring to old_bot.*drop bot, and then rename.*rebuilds message$/,
+    repair: ["DROP TABLE message", BOTS[1]!],
+  },
+];
+
+Deno.test("a migrator rejects a rebuild that breaks an index or a foreign key, until a later migration repairs it", () =>
+  ClientCluster.with(1, "CREATE TABLE unused (a)", async ({ client }) => {
+    for (const [at, { first, rebuild, problem, repair }] of BROKEN_REBUILDS.entries()) {
+      for (const [name, run] of Object.entries(MIGRATORS)) {
+        const db = client.database(`${name}${at}`);
+        await run(db, [first]);
+        const schema = async () => (await db.query("SELECT sql FROM sqlite_schema")).rows;
+        const before = await schema();
+        await rejects(run(db, [first, rebuild]), problem, name);
+        deepEqual(await schema(), before, name);
+        await run(db, [first, rebuild, repair]);
+      }
+      match(await deploy([first, rebuild], "SELECT 1").then(() => "", String), problem);
+      await deploy([first, rebuild, repair], "SELECT 1");
+    }
+  }));
+
+Deno.test("an error's position in a migration does not count the checks of its rebuild", () =>
+  ClientCluster.with(1, "CREATE TABLE unused (a)", async ({ db }) => {
+    const migrations = [POSTS, [...BROKEN_REBUILDS[0]!.rebuild, "SELECT missing"]];
+    const place = /migration 2, statement 5 of 5: .*missing/;
+    await rejects(db.migrate(migrations), place);
+    match(await deploy(migrations).then(() => "", String), place);
+  }));

@@ -15,12 +15,15 @@ import {
 } from "../../core/sql/procedures/built_in/migration_table.ts";
 import { warningOfStoredCall } from "../../core/sql/everyday/schema_calls.ts";
 import { startOfStatement } from "../../core/sql_text/sql_tokens.ts";
+import { lostTriggersOf, SELECT_TRIGGERS, type StoredTrigger } from "../../core/sql_text/lost_triggers.ts";
 import {
-  lostTriggersOf,
-  mayLoseTriggers,
-  SELECT_TRIGGERS,
-  type StoredTrigger,
-} from "../../core/sql_text/lost_triggers.ts";
+  isCheck,
+  mayRebuild,
+  problemOf,
+  type RebuildCheck,
+  RebuildChecks,
+  SELECT_DEFINITIONS,
+} from "../../core/sql_text/rebuild_checks.ts";
 import { warnOnce } from "../common/warn_once.ts";
 import { LONGEST_MS } from "./calls/long_call.ts";
 import type { Database } from "./database.ts";
@@ -97,14 +100,12 @@ export async function migrate(
     if (applied[i] === undefined) {
       const statements = step.statements();
       try {
-        await requireTriggers(
-          db,
-          statements,
-          () => steps.slice(i + 1).flatMap((each) => each.statements()),
-          options,
-        );
+        const checked = await withRebuildChecks(db, statements, {
+          earlier: steps.slice(0, i).map((each) => each.text),
+          later: () => steps.slice(i + 1).flatMap((each) => each.statements()),
+        }, options);
         const own = [CREATE_MIGRATIONS, { sql: ADD_MIGRATION, params: [i + 1, text] }];
-        await runMigration(db, [...own, ...statements], options);
+        await runMigration(db, [...own, ...checked], options);
         onApplied(i + 1);
         continue;
       } catch (error) {
@@ -119,26 +120,40 @@ export async function migrate(
   }
 }
 
+/** The migrations around the current one. */
+interface Neighbors {
+  /** The SQL of the applied migrations. */
+  readonly earlier: readonly string[];
+  /** Returns the statements of the later migrations, which may repair what a table rebuild breaks. */
+  readonly later: () => readonly MigrationStatement[];
+}
+
 /**
- * Rejects a migration whose table rebuild loses a trigger.
- * @param later returns the statements of the later migrations, which may create or drop that trigger
+ * Returns the statements for `runMigration`, with the checks that a table rebuild needs.
+ * @throws WalraftError if a rebuild loses a trigger
  */
-export async function requireTriggers(
+export async function withRebuildChecks(
   db: Database,
   statements: readonly MigrationStatement[],
-  later: () => readonly MigrationStatement[],
+  { earlier, later }: Neighbors,
   options: MigrateOptions = {},
-): Promise<void> {
+): Promise<readonly MigrationStatement[]> {
   const sqlOf = (each: MigrationStatement): string => typeof each === "string" ? each : each.sql;
   const texts = statements.map(sqlOf);
-  if (!mayLoseTriggers(texts)) return;
-  const triggers = await db.query<StoredTrigger>(SELECT_TRIGGERS, [], { ...options, level: "linearizable" })
-    .then(
-      ({ rows }) => rows,
-      (error) => isWalraftError(error, "database_not_found") ? [] : Promise.reject(error),
-    );
-  const problem = lostTriggersOf(triggers, texts, () => later().map(sqlOf));
+  if (!texts.some(mayRebuild)) return statements;
+  const read = <Row extends object>(sql: string): Promise<Row[]> =>
+    db.query<Row>(sql, [], { ...options, level: "linearizable" })
+      .then(
+        ({ rows }) => rows,
+        (error) => isWalraftError(error, "database_not_found") ? [] : Promise.reject(error),
+      );
+  const laterTexts = (): string[] => later().map(sqlOf);
+  const problem = lostTriggersOf(await read<StoredTrigger>(SELECT_TRIGGERS), texts, laterTexts);
   if (problem !== undefined) throw invalidArgument(problem);
+  return new RebuildChecks(await read<{ sql: string }>(SELECT_DEFINITIONS), earlier).withChecks(
+    statements,
+    laterTexts,
+  );
 }
 
 /**
@@ -188,8 +203,23 @@ export async function runMigration(
     const reason = long >= 0
       ? withMessage(cause as WalraftError, `Cannot run the statement: ${TOO_LONG}`)
       : cause;
-    throw at < 0 ? cause : atStatement(reason, at, `Statement ${at + 1} of ${script.length}: `);
+    const failed = statements[at];
+    if (failed === undefined) throw cause;
+    if (isCheck(failed)) throw checkFailure(failed, cause);
+    const ownCount = (list: readonly MigrationStatement[]): number =>
+      list.filter((each) => !isCheck(each)).length;
+    const own = ownCount(statements.slice(0, at));
+    throw atStatement(reason, own, `Statement ${own + 1} of ${ownCount(statements)}: `);
   }
+}
+
+/** Returns the error for a failed check, which has no position in its migration. */
+export function checkFailure(check: RebuildCheck, error: unknown): unknown {
+  if (!isWalraftError(error)) return error;
+  if (error.code === "constraint_failed" || error.code === "sql_error") {
+    return invalidArgument(problemOf(check, error.message));
+  }
+  return atStatement(error, -1);
 }
 
 /** Splits a statement that no node would accept, as `load` does. */

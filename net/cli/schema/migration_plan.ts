@@ -5,9 +5,9 @@ import {
   markApplied,
   migrate,
   readApplied,
-  requireTriggers,
   runMigration,
   toSteps,
+  withRebuildChecks,
 } from "../../client/migrate.ts";
 import { forwardStatements } from "../../client/migration_script.ts";
 import { type Database, isWalraftError, WalraftError } from "../../client/mod.ts";
@@ -186,9 +186,9 @@ async function applyIfChanged(
       params: [next, name, sql],
     };
     const statements = forwardStatements([sql], (warning) => onNote(`${name}: warning: ${warning}`));
-    await requireTriggers(db, statements, () => [], call);
+    const checked = await withRebuildChecks(db, statements, { earlier: [], later: () => [] }, call);
     try {
-      await runMigration(db, [...statements, record], call);
+      await runMigration(db, [...checked, record], call);
       return true;
     } catch (error) {
       // If the number is taken, another program applied a file concurrently.

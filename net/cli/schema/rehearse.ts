@@ -3,6 +3,7 @@ import { LIMITS } from "../../../core/base/limits.ts";
 import { copyOf } from "../../../core/sql_text/copy_sources.ts";
 import { CHECK_ORPHANS } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { SELECT_TRIGGERS, type StoredTrigger, TriggerWatch } from "../../../core/sql_text/lost_triggers.ts";
+import { isCheck, RebuildChecks, SELECT_DEFINITIONS } from "../../../core/sql_text/rebuild_checks.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { schemaStatementOf } from "../../../core/sql_text/temporary_names.ts";
@@ -29,7 +30,7 @@ const RESET_SETTINGS = ["foreign_keys = ON", "defer_foreign_keys = OFF", "legacy
  */
 export async function rehearse(
   db: Database,
-  { repeatable }: MigrationPlan,
+  { versioned, repeatable }: MigrationPlan,
   { updates, pending, edited }: MigrationStatus,
   { call, mustExist, onNote }: PlanOptions,
 ): Promise<string | undefined> {
@@ -42,15 +43,26 @@ export async function rehearse(
     );
   if (triggers === undefined) return "the database does not exist yet";
   const watch = new TriggerWatch(triggers.rows);
+  const definitions = await db.query<{ sql: string }>(SELECT_DEFINITIONS, [], {
+    ...call,
+    level: "linearizable",
+  });
+  const applied = versioned.filter((file) => !pending.some((each) => each.file === file));
+  const checks = new RebuildChecks(definitions.rows, applied.map(({ sql }) => sql));
   let losing: MigrationFile | undefined;
   let script: MigrationStatement[] = [...updates];
   for (const [at, { file, records }] of pending.entries()) {
     const statements = statementsOf(file, onNote);
-    script = [...script, ...records, ...statements];
+    const later = (): string[] =>
+      pending.slice(at + 1).flatMap(({ file }) =>
+        repeatable.includes(file) ? [] : statementsOf(file, () => {})
+      );
+    const start = script.filter((each) => !isCheck(each)).length + records.length;
+    script = [...script, ...records, ...checks.withChecks(statements, later)];
     const obstacle = obstacleIn(script);
     if (obstacle !== undefined) return `${file.name} ${obstacle}`;
     await runMigration(db, script, { ...call, dryRun: true }).catch((error) => {
-      const index = (failedIndexOf(error) ?? -1) - (script.length - statements.length);
+      const index = (failedIndexOf(error) ?? -1) - start;
       const place = index < 0 ? "" : `Statement ${index + 1} of ${statements.length}: `;
       throw inFile(atStatement(error, index, place), file);
     });

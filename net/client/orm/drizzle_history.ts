@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { isSameMigration } from "../../../core/sql/procedures/built_in/migration_table.ts";
 import type { Database } from "../database.ts";
-import { hasTable, placed, readApplied, requireTriggers, runMigration } from "../migrate.ts";
+import { hasTable, placed, readApplied, runMigration, withRebuildChecks } from "../migrate.ts";
 import type { MigrationStatement } from "../migration_script.ts";
 import type { MigrateOptions, SqlStatement } from "../values/row_types.ts";
 import { sql } from "../values/sql_tag.ts";
@@ -131,8 +131,9 @@ export async function applyPending(
     const record = history.record(migrations[at]!);
     const later = () => pending.filter((each) => each > at).flatMap((each) => statementsOf(each));
     try {
-      await requireTriggers(db, statements, later, options);
-      await runMigration(db, [history.create, record, ...statements], options, record);
+      const earlier = migrations.slice(0, at).map(({ text }) => text);
+      const checked = await withRebuildChecks(db, statements, { earlier, later }, options);
+      await runMigration(db, [history.create, record, ...checked], options, record);
       onApplied(at);
     } catch (error) {
       const isLate = isWalraftError(error, "constraint_failed") && error.details.statement_index === 1;

@@ -19,10 +19,16 @@ import {
 } from "kysely";
 import { foreignKeysSwitch, modeStatement } from "../../../core/sql_text/foreign_keys_switch.ts";
 import { SELECT_TRIGGERS, type StoredTrigger, TriggerWatch } from "../../../core/sql_text/lost_triggers.ts";
+import {
+  type RebuildCheck,
+  RebuildChecks,
+  SELECT_DEFINITIONS,
+} from "../../../core/sql_text/rebuild_checks.ts";
 import { keywordOf } from "../../../core/sql_text/statements.ts";
 import { LONGEST_MS } from "../calls/long_call.ts";
 import { READS_AHEAD } from "../calls/read_ahead.ts";
 import type { Database } from "../database.ts";
+import { checkFailure } from "../migrate.ts";
 import type { ExplicitTransaction } from "../transactions/explicit_transaction.ts";
 import { isCertainlyRead } from "../values/call_arguments.ts";
 import type { Transaction } from "../transactions/transaction.ts";
@@ -98,6 +104,7 @@ class Connection implements DatabaseConnection {
   #lock: MigrationLock | undefined;
   /** Set while the migrator's transaction is open. */
   #triggers: TriggerWatch | undefined;
+  #rebuilds: RebuildChecks | undefined;
   readonly database: Database;
   /** A transaction that Kysely began. */
   #own: ExplicitTransaction | undefined;
@@ -117,7 +124,7 @@ class Connection implements DatabaseConnection {
   async startMigrating(row: LockRow): Promise<void> {
     this.#isMigrating = true;
     // An open transaction contains all migrations, so its write lock excludes other migrators.
-    if (this.#own !== undefined || this.#attempt !== undefined) return await this.#watchTriggers();
+    if (this.#own !== undefined || this.#attempt !== undefined) return await this.#watchRebuilds();
     this.#lock = new MigrationLock(this.database, row);
     await this.#lock.acquire();
   }
@@ -129,9 +136,16 @@ class Connection implements DatabaseConnection {
   }
 
   /** Depending on its version, Kysely begins its transaction before or after it takes the migration lock. */
-  async #watchTriggers(): Promise<void> {
+  async #watchRebuilds(): Promise<void> {
     if (!this.#isMigrating || this.#own === undefined) return;
     this.#triggers = new TriggerWatch((await this.#own.query<StoredTrigger>(SELECT_TRIGGERS)).rows);
+    this.#rebuilds = new RebuildChecks((await this.#own.query<{ sql: string }>(SELECT_DEFINITIONS)).rows);
+  }
+
+  async #runChecks(checks: readonly RebuildCheck[]): Promise<void> {
+    for (const check of checks) {
+      await this.#target.run(check.sql, []).catch((error) => Promise.reject(checkFailure(check, error)));
+    }
   }
 
   release(): void {
@@ -194,6 +208,7 @@ class Connection implements DatabaseConnection {
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
     const mode = this.#isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
     const text = mode === undefined ? sql : modeStatement(mode);
+    if (this.#rebuilds !== undefined) await this.#runChecks(this.#rebuilds.note(sql));
     const { rows, columns, changes, lastInsertRowid } = await this.#target.run<Row & object>(
       text,
       parameters as SqlParameters,
@@ -241,7 +256,7 @@ class Connection implements DatabaseConnection {
       this.#own = await this.database.begin({ mode, ...this.#isMigrating && { timeoutMs: LONGEST_MS } });
       try {
         if (mode === "immediate") await this.#lock?.confirmIn(this.#own);
-        await this.#watchTriggers();
+        await this.#watchRebuilds();
       } catch (error) {
         // Kysely does not roll back after a failed begin.
         await this.end("rollback");
@@ -253,11 +268,13 @@ class Connection implements DatabaseConnection {
   async end(how: "commit" | "rollback"): Promise<void> {
     this.#triggers?.endMigration();
     const problem = this.#triggers?.problem;
-    this.#triggers = undefined;
+    const checks = this.#rebuilds?.end(() => []).checks ?? [];
+    this.#triggers = this.#rebuilds = undefined;
     // Kysely rolls back after this error.
     if (how === "commit" && problem !== undefined) {
       throw invalidArgument(`Cannot apply the migrations: ${problem}`);
     }
+    if (how === "commit" && checks.length > 0) await this.#runChecks(checks);
     // After a failure, the ended transaction stays in place, so that late statements cannot autocommit.
     await this.#logAs(how, async () => await this.#own?.[how]());
     this.#own = undefined;

@@ -10,12 +10,14 @@ import {
   migrationList,
   MODULES_WITH_SHARED_LIST,
 } from "./migration_table.ts";
+import { lostTriggersOf, SELECT_TRIGGERS, type StoredTrigger } from "../../../sql_text/lost_triggers.ts";
 import {
-  lostTriggersOf,
-  mayLoseTriggers,
-  SELECT_TRIGGERS,
-  type StoredTrigger,
-} from "../../../sql_text/lost_triggers.ts";
+  isCheck,
+  mayRebuild,
+  problemOf,
+  RebuildChecks,
+  SELECT_DEFINITIONS,
+} from "../../../sql_text/rebuild_checks.ts";
 import type { ModuleHost, SystemTables, UserStatement } from "./built_in.ts";
 
 export interface ModuleMigration {
@@ -52,8 +54,7 @@ export function applyMigrations(
         throw new NodeError("procedure_failed", String(problem), { migration: number });
       }
       if (warning !== undefined) tables.warn(`migration ${number}: ${warning}`);
-      requireTriggers(number, migrations, tables);
-      applyOne(list, number, text, statements, host);
+      applyOne(list, number, text, withRebuildChecks(number, migrations, tables), host);
       for (const stored of statements.flatMap(({ sql }) => warningOfStoredCall(sql) ?? [])) {
         tables.warn(`migration ${number}: ${stored}`);
       }
@@ -66,15 +67,30 @@ export function applyMigrations(
   return count;
 }
 
-/** @throws NodeError if a table rebuild in the migration loses a trigger */
-function requireTriggers(number: number, migrations: readonly ModuleMigration[], tables: SystemTables): void {
+/**
+ * Returns a migration's statements, with the checks that a table rebuild needs.
+ * @throws NodeError if a rebuild loses a trigger
+ */
+function withRebuildChecks(
+  number: number,
+  migrations: readonly ModuleMigration[],
+  tables: SystemTables,
+): readonly UserStatement[] {
   const sqlOf = ({ statements }: ModuleMigration): string[] => statements.map(({ sql }) => sql);
-  const texts = sqlOf(migrations[number - 1]!);
-  if (!mayLoseTriggers(texts)) return;
+  const { statements } = migrations[number - 1]!;
+  const texts = statements.map(({ sql }) => sql);
+  if (!texts.some(mayRebuild)) return statements;
   const triggers = tables.all(SELECT_TRIGGERS) as unknown as readonly StoredTrigger[];
-  const problem = lostTriggersOf(triggers, texts, () => migrations.slice(number).flatMap(sqlOf));
-  if (problem === undefined) return;
-  throw new NodeError("bad_request", `Cannot apply migration ${number}: ${problem}`, { migration: number });
+  const later = (): string[] => migrations.slice(number).flatMap(sqlOf);
+  const problem = lostTriggersOf(triggers, texts, later);
+  if (problem !== undefined) throw brokenRebuild(number, problem);
+  const definitions = tables.all(SELECT_DEFINITIONS).map(({ sql }) => ({ sql: String(sql) }));
+  const earlier = migrations.slice(0, number - 1).map(({ text }) => text);
+  return new RebuildChecks(definitions, earlier).withChecks(statements, later);
+}
+
+function brokenRebuild(number: number, problem: string): NodeError {
+  return new NodeError("bad_request", `Cannot apply migration ${number}: ${problem}`, { migration: number });
 }
 
 /**
@@ -126,7 +142,16 @@ function applyOne(
     host.batch([...record, ...statements]);
   } catch (error) {
     if (!(error instanceof NodeError)) throw error;
-    const { message, details } = inMigration(number, statements.length, error);
+    const position = error.details.statement_index ?? 0;
+    const failed = statements[position - record.length];
+    if (isCheck(failed) && /^(?:constraint_failed|sql_error)$/.test(error.code)) {
+      throw brokenRebuild(number, problemOf(failed, error.message));
+    }
+    const checks = [...record, ...statements].slice(0, position + 1).filter(isCheck);
+    const { message, details } = inMigration(number, statements.filter((each) => !isCheck(each)).length, {
+      message: error.message,
+      details: { ...error.details, statement_index: position - checks.length },
+    });
     throw new NodeError(error.code, message, details, { cause: error });
   }
 }

@@ -13,6 +13,8 @@ export interface StatementOptions {
   readonly definitions?: readonly (readonly [table: string, digest: string])[] | undefined;
   /** Whether a query only reads definitions for a translation, so that the client never receives its result. */
   readonly readsDefinitions?: boolean | undefined;
+  /** Like `ResultWriter.isForConnections`, for a connection's query in one of the HTTP API's formats. */
+  readonly hasConnection?: boolean | undefined;
   readonly dqliteSettings?: readonly DqliteSetting[] | undefined;
 }
 

@@ -281,7 +281,9 @@ export async function runShortTransaction(
     () => run(APPEND, [value]),
     () => run(`${value === kept.value ? "RELEASE" : "ROLLBACK TO"} s${value}`),
   ]);
-  if (random.chance(0.3)) steps.splice(random.integer(1, steps.length), 0, () => run("SELECT changes()"));
+  if (random.chance(0.3)) {
+    steps.splice(random.integer(1, steps.length), 0, () => run("SELECT coalesce(1, changes())"));
+  }
   try {
     for (const step of steps) {
       await step();

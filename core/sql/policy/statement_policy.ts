@@ -88,6 +88,7 @@ const TABLE_CHANGES: ReadonlySet<number> = new Set([
 const NO_TABLES: readonly string[] = [];
 
 const RANDOM_FUNCTION = /^random(blob)?$/i;
+const COUNTER_FUNCTION = /^(last_insert_rowid|changes)$/i;
 const SCHEMA_TABLE = /^sqlite_(temp_)?master$/;
 const RAW_PAGE_TABLE = /^(sqlite_dbpage|dbstat)$/i;
 
@@ -144,6 +145,8 @@ export interface StatementFacts {
   readonly savepoint: "BEGIN" | "RELEASE" | "ROLLBACK" | undefined;
   /** A function in the statement, such as `random`, whose result differs from call to call. */
   readonly volatileFunction: string | undefined;
+  /** The triggers and views that call `last_insert_rowid()` or `changes()`. An empty name is the statement itself. */
+  readonly counterCallers: readonly string[];
   /** Whether the statement reads raw pages, including the database header. */
   readonly readsRawPages: boolean;
   /** Whether the statement, or one of its views or triggers, uses LIKE. Indexes and constraints do not count. */
@@ -179,6 +182,7 @@ export class StatementPolicy {
   #isPragma = false;
   #savepoint: StatementFacts["savepoint"];
   #volatileFunction: string | undefined;
+  #counterCallers = NO_TABLES;
   #readsRawPages = false;
   #callsLike = false;
   #collectsJson = false;
@@ -226,6 +230,11 @@ export class StatementPolicy {
     if (action === Action.function && (RANDOM_FUNCTION.test(second) || this.#isVolatile(second))) {
       this.#volatileFunction = second;
     }
+    if (
+      action === Action.function && COUNTER_FUNCTION.test(second) && !this.#counterCallers.includes(inner)
+    ) {
+      this.#counterCallers = [...this.#counterCallers, inner];
+    }
     this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
     if (action === Action.read) this.onRead?.(first, second, inner);
     this.#callsLike ||= action === Action.function && second === "like";
@@ -269,6 +278,7 @@ export class StatementPolicy {
     this.#isPragma = false;
     this.#savepoint = undefined;
     this.#volatileFunction = undefined;
+    this.#counterCallers = NO_TABLES;
     this.#readsRawPages = false;
     this.#callsLike = false;
     this.#collectsJson = false;
@@ -287,6 +297,7 @@ export class StatementPolicy {
       isPragma: this.#isPragma,
       savepoint: this.#savepoint,
       volatileFunction: this.#volatileFunction,
+      counterCallers: this.#counterCallers,
       readsRawPages: this.#readsRawPages,
       callsLike: this.#callsLike,
       collectsJson: this.#collectsJson,

@@ -36,6 +36,8 @@ export interface ValueSink {
  * its outcome is written next. The writer must be cleared after an error.
  */
 export interface ResultWriter extends ValueSink {
+  /** Whether the format's clients have connections, in which `last_insert_rowid()` and `changes()` start at 0. */
+  readonly isForConnections?: boolean;
   /** The number of bytes written so far. */
   readonly length: number;
   /** Starts a batch with the given number of statements. */

@@ -76,7 +76,8 @@ Deno.test("a dry run returns the same response as the real write and does not af
   // The AUTOINCREMENT value that the dry run used is available again.
   assert.deepEqual(database.execute(returning), response);
   const state = "SELECT last_insert_rowid() AS id, changes() AS n";
-  assert.deepEqual(database.execute(state).rows, other.execute(state).rows);
+  const client = { foreignKeys: true, lastInsertRowid: 0, changes: 0 };
+  assert.deepEqual(database.execute(state, [], { client }).rows, other.execute(state, [], { client }).rows);
 });
 
 Deno.test("a dry run covers a whole batch, including schema changes", async () => {

@@ -53,8 +53,12 @@ Deno.test("a batch that is rerun after reindexing starts with its original forei
   const error = errorOf(() => database.batch(["PRAGMA foreign_keys = OFF", "DELETE FROM parent", REMOVE]));
   assert.equal(error.code, "constraint_failed");
   const other = await open();
-  const [first] = other.batch(["SELECT last_insert_rowid()", "INSERT INTO j(r) VALUES (7)", REMOVE]);
-  assert.deepEqual(first?.rows, [[0]]);
+  const [first] = other.batch([
+    "SELECT nullif(last_insert_rowid(), 0)",
+    "INSERT INTO j(r) VALUES (7)",
+    REMOVE,
+  ]);
+  assert.deepEqual(first?.rows, [[null]]);
 });
 
 Deno.test("a transaction that hits an outdated index is rolled back, and REINDEX fixes the index", async () => {

@@ -1,6 +1,6 @@
 import { tokensOf, unquote } from "../../../core/sql_text/sql_tokens.ts";
 import { callsOneOf, keywordOf } from "../../../core/sql_text/statements.ts";
-import { TokenReader } from "../../../core/sql_text/token_reader.ts";
+import { isStored } from "../../../core/sql_text/counter_reads.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { SqlStatement, StatementResult } from "../values/row_types.ts";
 import { invalidArgument, isWalraftError } from "../walraft_error.ts";
@@ -22,8 +22,8 @@ const WRITES: ReadonlySet<string> = new Set(["INSERT", "REPLACE", "UPDATE", "DEL
 
 /**
  * Emulates `last_insert_rowid()`, `changes()` and `total_changes()` across the requests of a script. On a node,
- * they return 0 at the start of each request. This class rewrites statements to use the values from earlier
- * requests.
+ * they are unset at the start of each request. This class rewrites statements to use the values from earlier
+ * requests, in forms that `counterReadsIn` allows.
  */
 export class LastWrite {
   #rowid: number | bigint = 0;
@@ -125,16 +125,6 @@ function replaceCalls(sql: string, replace: (name: string, call: string) => stri
 function countsChanges(statement: SqlStatement): boolean {
   const keyword = keywordOf(statement.sql);
   return WRITES.has(keyword) || (keyword === "WITH" && toScriptStatement(statement).kind === "write");
-}
-
-/** Whether the statement's expressions are stored in the schema, and run later. */
-function isStored(sql: string): boolean {
-  const reader = new TokenReader(sql);
-  if (!reader.take("create", "alter")) return false;
-  if (!reader.take("table", "temp table", "temporary table")) return true;
-  reader.take("if not exists");
-  reader.takeQualifiedName();
-  return !reader.take("as");
 }
 
 /** `isColumn` means that the call is a whole result column without an alias. */

@@ -39,6 +39,7 @@ interface Opening {
  * those in a separate response type.
  */
 export class DqliteResultWriter implements ResultWriter {
+  readonly isForConnections = true;
   readonly #partBytes: number;
   readonly #writer = new TupleWriter();
   readonly #openings = new WeakMap<readonly ResultColumn[], Opening>();

@@ -25,6 +25,8 @@ class DigitsEncoder extends JsonEncoder {
 
 /** Encodes rows in plain JSON for `POST /`: `"columns":[…],"rows":[…]`, plus the column types. */
 export class PlainResultWriter extends ApiResultWriter {
+  readonly isForConnections = true;
+
   constructor() {
     super(new DigitsEncoder(), "arrays");
   }
@@ -38,6 +40,7 @@ export class PlainResultWriter extends ApiResultWriter {
  * `"cols":[…]}` followed by one `{"type":"row","row":[…]}` line per row.
  */
 export class HranaResultWriter implements ResultWriter {
+  readonly isForConnections = true;
   readonly #json = new JsonEncoder();
   readonly #isCursor: boolean;
   #columnCount = 0;

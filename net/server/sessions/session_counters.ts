@@ -1,5 +1,6 @@
 import { NodeError } from "../../../core/base/errors.ts";
 import type { EncodedFields, StatementOutcome } from "../../../core/sql/values.ts";
+import { counterReadsIn, evaluatesExpressions, unsetCounter } from "../../../core/sql_text/counter_reads.ts";
 import { rejection } from "./session_transaction.ts";
 import { routingPlanOf } from "./statement_plan.ts";
 
@@ -22,11 +23,34 @@ export class SessionCounters {
   /** The value of `total_changes()`. If it is undefined, statements that call the function fail. */
   total: number | undefined = 0;
 
+  /** Whether the counters have no value until a write sets them, as in the HTTP API. See `KnownCounters`. */
+  areStrict = false;
+  /** Whether the session has sent a statement that may have set the counters. */
+  hasWritten = false;
+
+  /** The values for the writer, which rejects a statement that reads an omitted one. */
+  get known(): Partial<Counters> {
+    if (!this.areStrict || this.values.lastInsertRowid !== 0) return this.values;
+    return this.values === FRESH ? {} : { changes: this.values.changes };
+  }
+
+  /** Whether only the writer can tell if the statement reads a counter that has no value. */
+  mayBeUnset(sql: string): boolean {
+    return this.areStrict && this.hasWritten && this.values.lastInsertRowid === 0 &&
+      routingPlanOf(sql).readsCounters;
+  }
+
+  /** Whether the statement reads the counters, and may do so before a write has set them. */
+  mayReadZero(sql: string): boolean {
+    return !this.areStrict && routingPlanOf(sql).readsCounters;
+  }
+
   get areFresh(): boolean {
     return this.values === FRESH && !this.areLost && this.total === 0;
   }
 
   needWriter(sql: string): boolean {
+    if (this.mayBeUnset(sql)) return true;
     if (this.areFresh) return false;
     const { readsCounters, readsTotal } = routingPlanOf(sql);
     if (readsTotal && this.total !== 0) return true;
@@ -39,6 +63,10 @@ export class SessionCounters {
         "total_changes() is unknown after a lost stream, a write with an unknown outcome, or a write on an older " +
           "leader; use changes(), or open a new connection",
       );
+    }
+    if (this.areStrict && !this.hasWritten && routingPlanOf(sql).readsCounters && evaluatesExpressions(sql)) {
+      const { rowid, changes } = counterReadsIn(sql);
+      if (rowid || changes) return unsetCounter(rowid ? "rowid" : "changes");
     }
     if (!this.areLost || !routingPlanOf(sql).readsCounters) return undefined;
     return rejection(

@@ -35,6 +35,7 @@ const OVERFLOW = new MysqlFailure(1690, "22003", "DOUBLE value is out of range")
  * statement outside a transaction. If it is not, the connection corrects them before sending the result.
  */
 export class MysqlResultWriter implements ResultWriter {
+  readonly isForConnections = true;
   readonly #isPrepared: boolean;
   /** For each row, space for a packet header and a prefix, and then the values as length-encoded strings. */
   readonly #rows = new PacketWriter();

@@ -1,0 +1,102 @@
+import {
+  type CounterReads,
+  counterReadsIn,
+  evaluatesExpressions,
+  unsetCounter,
+} from "../sql_text/counter_reads.ts";
+import { quoteName } from "../sql_text/quote_name.ts";
+import type { CompiledStatement } from "./compiled_statement.ts";
+import type { SqlSession } from "./sql_session.ts";
+import { textQueryIn } from "./text_query.ts";
+import type { StatementOutcome } from "./values.ts";
+
+const VIEWS = "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
+const ALL_VIEWS = `${VIEWS} UNION ALL ${VIEWS.replace("main.", "temp.")}`;
+const HAS_ROWIDS = "SELECT '' FROM pragma_table_list(?) WHERE type <> 'view' AND NOT wr";
+
+/**
+ * Rejects a statement that would read `last_insert_rowid()` or `changes()` before its request or transaction has set
+ * them. A client without a connection would expect the values of its previous request, but receive 0. Triggers are exempt.
+ */
+export class KnownCounters {
+  readonly #session: SqlSession;
+  readonly #reads = new WeakMap<CompiledStatement, CounterReads>();
+  #hasRowid = true;
+  #hasChanges = true;
+  #hasTriedInsert = false;
+  /** The table of the latest INSERT that changed rows. It may have stored the rowid 0. */
+  #insertedInto: string | undefined;
+
+  constructor(session: SqlSession) {
+    this.#session = session;
+  }
+
+  /** Starts a request or transaction. The arguments are true for the counters that the client's connection supplies. */
+  begin(hasRowid: boolean, hasChanges: boolean): void {
+    this.#hasRowid = hasRowid;
+    this.#hasChanges = hasChanges;
+    this.#hasTriedInsert = false;
+    this.#insertedInto = undefined;
+  }
+
+  /** @throws NodeError */
+  beforeStatement(compiled: CompiledStatement): void {
+    if (this.#mayReadUnset(compiled)) {
+      const { rowid, changes } = this.#readsOf(compiled);
+      // A built-in procedure sets the counters without a statement of the client.
+      if (changes && !this.#hasChanges && this.#session.connection.clientChanges() === 0) {
+        throw unsetCounter("changes");
+      }
+      // After INSERT OR IGNORE, a statement can test `changes()` before it uses the rowid.
+      if (rowid && !(changes && this.#hasTriedInsert)) this.#requireRowid();
+    }
+    this.#hasChanges ||= compiled.countsChanges;
+  }
+
+  /** @throws NodeError, in which case the caller must undo the statement */
+  afterStatement(
+    compiled: CompiledStatement,
+    { changes, lastInsertRowid, rowCount }: StatementOutcome,
+  ): void {
+    this.#hasRowid ||= lastInsertRowid !== 0;
+    if (this.#hasRowid) return;
+    const [write] = compiled.facts.writes;
+    if (write?.event === "INSERT") {
+      this.#hasTriedInsert = true;
+      if (changes > 0) this.#insertedInto = write.table;
+    }
+    if (rowCount > 0 && this.#mayReadUnset(compiled) && this.#readsOf(compiled).returnedRowid) {
+      this.#requireRowid();
+    }
+  }
+
+  #mayReadUnset({ facts }: CompiledStatement): boolean {
+    return facts.counterCallers.length > 0 && !(this.#hasRowid && this.#hasChanges);
+  }
+
+  #requireRowid(): void {
+    this.#hasRowid ||= this.#session.connection.lastInsertRowid() !== 0 || this.#hasStoredZero();
+    if (!this.#hasRowid) throw unsetCounter("rowid");
+  }
+
+  #hasStoredZero(): boolean {
+    const [table, query] = [this.#insertedInto, textQueryIn(this.#session)];
+    return table !== undefined && query(HAS_ROWIDS, [table]).length > 0 &&
+      query(`SELECT '' FROM ${quoteName(table)} WHERE _rowid_ = 0`, []).length > 0;
+  }
+
+  #readsOf(compiled: CompiledStatement): CounterReads {
+    const known = this.#reads.get(compiled);
+    if (known !== undefined) return known;
+    const query = textQueryIn(this.#session);
+    const views = compiled.facts.counterCallers.flatMap((name) =>
+      name === "" ? [] : query(this.#session.policy.usesTemporary ? ALL_VIEWS : VIEWS, [name]).flat()
+    );
+    // The statement comes last, so that its RETURNING clause does not include the views.
+    const reads = counterReadsIn(
+      evaluatesExpressions(compiled.sql) ? [...views, compiled.sql].join("\n") : "",
+    );
+    this.#reads.set(compiled, reads);
+    return reads;
+  }
+}

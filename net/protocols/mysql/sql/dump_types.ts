@@ -34,20 +34,26 @@ export function isUnenforced({ isMarked, declared }: Column): boolean {
   return !isMarked || declared === MIXED;
 }
 
-/** Returns a query with one row. For each column, it has a JSON array of bit masks of the types that fit a value. */
-export function fittingTypesSql(table: string, columns: readonly ShownColumn[]): string {
-  const masks = columns.map((column) => `json_group_array(DISTINCT ${maskSql(column)})`);
-  return `SELECT ${masks.join(", ")} FROM main.${quoteName(table)}`;
-}
-
 /**
  * Returns the new types, by column name.
- * @param row the result of `fittingTypesSql`
+ * @param readRow returns the only row of a query
  * @throws MysqlFailure if no type keeps all values of a column
  */
-export function widenedTypes(columns: readonly ShownColumn[], row: readonly unknown[]): Map<string, string> {
-  return new Map(columns.flatMap((shown, at) => {
-    const masks: number[] = JSON.parse(String(row[at]));
+export async function widenedTypes(
+  table: string,
+  columns: readonly ShownColumn[],
+  readRow: (sql: string) => Promise<readonly unknown[]>,
+): Promise<Map<string, string>> {
+  const scan = async (aggregates: readonly string[]): Promise<readonly unknown[]> =>
+    aggregates.length === 0
+      ? []
+      : await readRow(`SELECT ${aggregates.join(", ")} FROM main.${quoteName(table)}`);
+  // Most columns fit their first type, and testing the others takes several times as long.
+  const fitsFirst = await scan(columns.map((shown) => `min(${maskSql(shown, 1)} & 1)`));
+  const rest = columns.filter((_, at) => fitsFirst[at] === 0);
+  const row = await scan(rest.map((shown) => `json_group_array(DISTINCT ${maskSql(shown, Infinity)})`));
+  return new Map(columns.flatMap((shown) => {
+    const masks: number[] = rest.includes(shown) ? JSON.parse(String(row[rest.indexOf(shown)])) : [];
     const type = candidatesOf(shown).find((_, bit) => masks.every((mask) => (mask >> bit & 1) === 1));
     if (type !== undefined) return type === shown.type ? [] : [[shown.column.name, type] as const];
     throw unsupported(
@@ -76,20 +82,22 @@ function candidatesOf({ column, type }: ShownColumn): readonly string[] {
   ];
 }
 
-function maskSql(shown: ShownColumn): string {
+/** Returns SQL for a bit mask of the column's first `count` types. A bit is set if its type keeps the row's value. */
+function maskSql(shown: ShownColumn, count: number): string {
   const value = quoteName(shown.column.name);
-  const candidates = candidatesOf(shown).map((type) => conditionsOf(type, value, shown.type));
+  const candidates = candidatesOf(shown).slice(0, count).map((type) => conditionsOf(type, value, shown.type));
   const text = typeArgument(TEXT);
+  const isAscii = `length(${value}) = octet_length(${value}) AND ${value} NOT GLOB '*[^ -~]*'`;
   const required: Conditions = {
     real: `abs(${value}) < 9e999`,
     // A result has replacement characters in place of invalid UTF-8, and so does this conversion.
-    text: `${PREFIX}convert(${value}, ${text}, ${text}) = +${value} COLLATE BINARY`,
+    text: `${isAscii} OR ${PREFIX}convert(${value}, ${text}, ${text}) = +${value} COLLATE BINARY`,
   };
   const cases = STORAGE_CLASSES.map((storage) => {
     const bits = candidates.flatMap(({ [storage]: fits }, bit) =>
       fits === undefined ? [] : `iif(${fits}, ${1 << bit}, 0)`
     );
-    return `WHEN '${storage}' THEN iif(${required[storage] ?? 1}, ${bits.join(" + ")}, 0)`;
+    return `WHEN '${storage}' THEN iif(${required[storage] ?? 1}, ${bits.join(" + ") || 0}, 0)`;
   });
   // SQLite allows NULL in most primary keys, but a reload would replace it.
   return `CASE typeof(${value}) ${cases.join(" ")} ELSE ${shown.isPrimary ? 0 : -1} END`;

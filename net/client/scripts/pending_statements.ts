@@ -27,6 +27,8 @@ export interface Entry<Statement> {
   /** Called once the earlier entries have run, or with false if the script failed before this position. */
   readonly callback?: (isReached: boolean) => void;
   isTaken?: boolean;
+  /** Set if the script rolled the statement back before it was sent. */
+  isRolledBack?: boolean;
 }
 
 /**
@@ -125,6 +127,7 @@ export class PendingStatements<Statement extends ScriptStatement> {
     }
     const marks = levels.values;
     const undone = levels.note(control, mark);
+    if (undone !== undefined) this.#noteRollback(undone);
     if (control.kind === "rollback" && undone === this.#wholeUnit) return "rolled_back";
     const depth = levels.values.length;
     if (undone !== undefined) {
@@ -176,6 +179,16 @@ export class PendingStatements<Statement extends ScriptStatement> {
     }
     return (step !== "later" && size.count >= batchStatements) ||
       foreignKeys !== this.#last.request.foreignKeys || this.#last.endsParts;
+  }
+
+  /** Flags the entries after a mark. If the mark was already sent, that is all of them. */
+  #noteRollback(mark: Entry<Statement>): void {
+    for (const batch of [this.#batch, ...this.#fullBatches.toReversed()]) {
+      for (let at = batch.length - 1; at >= 0; at--) {
+        if (batch[at] === mark) return;
+        batch[at]!.isRolledBack = true;
+      }
+    }
   }
 
   /** Turns a mark into a savepoint. Returns false if it is too late. */

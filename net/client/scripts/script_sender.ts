@@ -20,7 +20,7 @@ import { ScriptFailure, type ScriptStatement } from "./script_statement.ts";
 import { NoStreams, ServerTransaction } from "./server_transaction.ts";
 
 export interface Commit<Statement> extends CommitFacts {
-  /** The number of the script's statements, and of the rows that they changed. */
+  /** The number of the script's statements that were not rolled back, and of the rows that they changed. */
   readonly count: number;
   readonly changes: number;
   readonly last: Statement | undefined;
@@ -34,7 +34,7 @@ export type Attempt = (checks: SendOptions, rewrite?: (sql: string) => string) =
 /** A command's part in running a script. */
 export interface ScriptHooks<Statement> {
   /** Called in the script's order, possibly long after the runner took the statement. */
-  readonly onResult?: (statement: Statement, result: ScriptResult) => void;
+  readonly onResult?: (statement: Statement, result: ScriptResult, isRolledBack?: boolean) => void;
   readonly onCommit?: (commit: Commit<Statement>) => void;
   /** Controls how a complete transaction is sent, for example after a dry run and a confirmation. */
   readonly send?: (
@@ -164,14 +164,17 @@ export class ScriptSender<Statement extends ScriptStatement> {
       total === undefined ? total : Number(total),
     );
     const results = response.results.values();
-    for (const { request, statement, callback } of entries) {
+    for (const { request, statement, callback, isRolledBack } of entries) {
       callback?.(true);
       const result = request && results.next().value;
       if (statement === undefined || result === undefined) continue;
-      this.#done.count += statement.continues ? 0 : 1;
-      this.#done.changes += result.changes;
+      if (!isRolledBack) {
+        this.#done.count += statement.continues ? 0 : 1;
+        this.#done.changes += result.changes;
+      }
       this.#done.last = statement;
-      this.#hooks.onResult?.(statement, { ...result, columns: result.columns.map(LastWrite.columnOf) });
+      const columns = result.columns.map(LastWrite.columnOf);
+      this.#hooks.onResult?.(statement, { ...result, columns }, isRolledBack);
     }
     return response;
   }

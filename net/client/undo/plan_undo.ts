@@ -15,7 +15,7 @@ import { ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
 import { firstDifference, hasKeyword, readerOf, readSchema, type Schema, storedColumns } from "./schema.ts";
 import { sequenceSteps } from "./sequences.ts";
-import type { Step } from "./steps.ts";
+import type { Check, Step } from "./steps.ts";
 import { suspensionSteps } from "./triggers.ts";
 import { selectTables, type UndoChoices } from "./undo_choices.ts";
 import { requireSameOptions, shadowSteps, shadowTables } from "./virtual_tables.ts";
@@ -79,6 +79,7 @@ export async function planUndo(
         `SELECT 'version ' || schema_version FROM pragma_schema_version WHERE schema_version <> ${current.version}`,
       problem: "the schema changed while the undo was being prepared",
     },
+    ...choices.keepEdited ? [] : [requireInEffect(rows)],
     ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true)),
     ...await reissueChecks(read, { index, now }, schema, references, groups),
     ...orphans.before,
@@ -96,6 +97,15 @@ export async function planUndo(
   ];
   const leftAlone = summary.omitted.flatMap((table) => SYSTEM_TABLE.exec(table)?.[1] ?? []);
   return { entry, tables: counts, leftAlone, steps };
+}
+
+/** Without this check, a second undo would report the restored rows as conflicts. */
+function requireInEffect(groups: readonly RowSteps[]): Check {
+  const conditions = groups.map(({ isInEffect }) => isInEffect).join(", ");
+  return {
+    rows: `SELECT 'all of its rows are as they were before it' WHERE 1 NOT IN (${conditions})`,
+    problem: "the change is already undone",
+  };
 }
 
 function requireSameSchema(before: Schema, after: Schema): void {

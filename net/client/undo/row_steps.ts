@@ -20,6 +20,13 @@ export class RowSteps {
     }).join(" AND ");
   }
 
+  /** The condition that some row differs from its state before the entry. */
+  get isInEffect(): string {
+    const isPresent = `EXISTS (SELECT 1 FROM ${this.#table} t WHERE ${this.#sameKey})`;
+    const differs = `iif(op = 'insert', ${isPresent}, NOT ${this.#exists("o")})`;
+    return `EXISTS (SELECT 1 FROM ${this.#rows.temporary} u WHERE ${differs})`;
+  }
+
   /** Requires that the inserted and updated rows are as the entry left them. */
   requireUnedited(keepsEdited: boolean): Step[] {
     const { temporary, table, counts } = this.#rows;

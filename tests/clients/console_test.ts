@@ -4,6 +4,7 @@ import "./console/code_view.ts";
 import "./console/data_editing.ts";
 import "./console/data_view.ts";
 import "./console/files.ts";
+import "./console/lost_responses.ts";
 import "./console/mounts.ts";
 import "./console/network.ts";
 import "./console/outcomes.ts";

@@ -7,7 +7,7 @@ import { HISTORY_MS } from "./cluster_watch.ts";
 import { Lane, type LaneProps } from "./lane.tsx";
 import { topRate } from "./lane_shapes.ts";
 import { MemberDialog } from "./member_dialog.tsx";
-import type { MemberOverview } from "./overview.ts";
+import { isDown, type MemberOverview } from "./overview.ts";
 import { useWatched } from "./use_watched.ts";
 import "./members.css";
 
@@ -93,7 +93,7 @@ interface MemberRowProps {
 }
 
 function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: MemberRowProps) {
-  const { info, state, index, behind } = member;
+  const { info, state, index } = member;
   const [word, meaning] = describeState(member, downSince === undefined ? undefined : lane.nowMs - downSince);
   return (
     <tr class={state}>
@@ -112,7 +112,7 @@ function MemberRow({ member, downSince, traffic, hasDisks, lane, onManage }: Mem
         <Lane {...lane} />
       </td>
       <Figure name="Log index" text={index === undefined ? undefined : formatCount(index)} />
-      <Figure name="Replication" text={behind === undefined ? undefined : formatLag(behind)} />
+      <Figure name="Replication" text={describeReplication(member)} />
       {hasDisks ? <DiskFigures traffic={traffic} /> : null}
       {onManage === undefined ? null : (
         <td class="manage">
@@ -144,7 +144,10 @@ function Figure({ name, text }: { readonly name: string; readonly text: string |
 /** A lag of up to this many entries is normal, because they are still in flight from the leader. */
 const BEHIND_USUALLY = 20;
 
-function formatLag(behind: number): string {
+function describeReplication(member: MemberOverview): string | undefined {
+  const { behind } = member;
+  if (isDown(member)) return "Unreachable";
+  if (behind === undefined) return undefined;
   return behind <= BEHIND_USUALLY ? "up to date" : `${formatCount(behind)} behind`;
 }
 

@@ -77,14 +77,14 @@ export function toOverview(
   const members = newest.members.map((member) =>
     toMember(member, replies.get(member.id), info, { tip, before: before.get(member.id) })
   );
-  const voters = members.filter(({ info: { role } }) => role === "leader" || role === "voter");
+  const voters = members.filter(isVoter);
   return {
     info,
     leaderId,
     unreachableLeaderId: leaderId === undefined ? newest.leaderId : undefined,
     members,
     voters: voters.length,
-    votersWorking: voters.filter(({ state }) => state !== "unreachable" && state !== "cut_off").length,
+    votersWorking: voters.filter((voter) => !isDown(voter)).length,
     majority: Math.floor(voters.length / 2) + 1,
   };
 }
@@ -152,7 +152,7 @@ interface Summary {
 
 /** Returns the headline for the Cluster view. */
 export function summaryOf(overview: ClusterOverview): Summary {
-  const { voters, votersWorking, majority, leaderId, unreachableLeaderId } = overview;
+  const { members, voters, votersWorking, majority, leaderId, unreachableLeaderId } = overview;
   if (unreachableLeaderId !== undefined) {
     return {
       mood: "warn",
@@ -162,10 +162,13 @@ export function summaryOf(overview: ClusterOverview): Summary {
         "If it has failed, the other nodes will start an election.",
     };
   }
+  const total = members.length;
+  const online = members.filter((member) => !isDown(member)).length;
+  const voting = total === voters ? "" : "voting ";
   if (votersWorking < majority) {
     return {
       mood: "bad",
-      title: `${votersWorking} of ${voters} nodes online`,
+      title: `${votersWorking} of ${voters} ${voting}nodes online`,
       meaning: `Writes need a majority of ${majority} and are paused until ${
         describeMissingNodes(overview)
       } back. No acknowledged write is lost.`,
@@ -178,7 +181,7 @@ export function summaryOf(overview: ClusterOverview): Summary {
       meaning: "The remaining nodes are holding an election. Writes resume when it completes.",
     };
   }
-  if (voters === 1) {
+  if (total === 1) {
     return {
       mood: "good",
       title: "1 node online",
@@ -187,29 +190,33 @@ export function summaryOf(overview: ClusterOverview): Summary {
   }
   const spare = votersWorking - majority;
   const more = spare === 0
-    ? "no node can fail"
+    ? `no ${voting}node can fail`
     : spare === 1
-    ? "one node can fail"
-    : `${spare} nodes can fail`;
-  if (votersWorking === voters) {
+    ? `one ${voting}node can fail`
+    : `${spare} ${voting}nodes can fail`;
+  if (online === total) {
+    const quorum = majority === 1 ? "the leader has" : `${majority} ${voting}nodes have`;
     return {
       mood: "good",
-      title: `All ${voters} nodes online`,
-      meaning:
-        `Writes are acknowledged once ${majority} nodes have them on disk, so ${more} without downtime.`,
+      title: `All ${total} nodes online`,
+      meaning: `Writes are acknowledged once ${quorum} them on disk, so ${more} without downtime.`,
     };
   }
   return {
     mood: "warn",
-    title: `${votersWorking} of ${voters} nodes online`,
-    meaning: `Reads and writes continue. Until ${
-      describeDownNodes(overview)
-    } back, ${more} without downtime.`,
+    title: `${online} of ${total} nodes online`,
+    meaning: votersWorking === voters
+      ? "Reads and writes continue, and all voting nodes are online."
+      : `Reads and writes continue. Until ${describeDownNodes(overview)} back, ${more} without downtime.`,
   };
 }
 
+export const isDown = ({ state }: MemberOverview): boolean => state === "unreachable" || state === "cut_off";
+
+const isVoter = ({ info: { role } }: MemberOverview): boolean => role === "leader" || role === "voter";
+
 const downIds = ({ members }: ClusterOverview): number[] =>
-  members.filter(({ state }) => state === "unreachable" || state === "cut_off").map(({ info }) => info.id);
+  members.filter(isVoter).filter(isDown).map(({ info }) => info.id);
 
 function describeDownNodes(overview: ClusterOverview): string {
   const down = downIds(overview);

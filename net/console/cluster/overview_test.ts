@@ -81,3 +81,19 @@ Deno.test("summaryOf() reports how many more nodes can fail", () => {
   match(summaries[2]!.meaning, /paused until node 2 or 3 is back/);
   match(summaries[3]!.meaning, /one node can fail/);
 });
+
+Deno.test("summaryOf() counts a standby as a node, but not as a voter", () => {
+  const status = statusFrom(1, { leader: 1 });
+  const members = status.members.map((each) => each.id === 3 ? { ...each, role: "stand_by" } as const : each);
+  const summaryWith = (...others: Reply[]) => summaryOf(overviewOf({ ...status, members }, ...others));
+  const all = summaryWith("late", "late");
+  const noStandby = summaryWith("late", "gone");
+  const noVoter = summaryWith("gone", "gone");
+  deepEqual(
+    [all.title, noStandby.title, noVoter.title],
+    ["All 3 nodes online", "2 of 3 nodes online", "1 of 2 voting nodes online"],
+  );
+  match(all.meaning, /once 2 voting nodes have them on disk, so no voting node can fail/);
+  match(noStandby.meaning, /all voting nodes are online/);
+  match(noVoter.meaning, /until node 2 is back/);
+});

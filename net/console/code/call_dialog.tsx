@@ -2,6 +2,7 @@ import { useRef, useState } from "preact/hooks";
 import type { AsOf, Database } from "../../client/mod.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { formatDuration } from "../parts/format.ts";
+import { RetryKey } from "../parts/lost_writes.ts";
 import { useAction } from "../parts/use_action.ts";
 import { callInputs } from "../user_input.ts";
 import type { ProcedureInfo } from "./module_list.ts";
@@ -23,12 +24,13 @@ export function CallDialog({ database, asOf, module, procedure, onClose }: CallD
   const { isBusy: isRunning, start } = useAction(`Cannot call ${module}.${name}`);
   const isLocked = isRunning && !onlyReads;
   const [outcome, setOutcome] = useState<CallOutcome>();
+  const [retryKey] = useState(() => new RetryKey());
   const form = useRef<HTMLFormElement>(null);
   const call = (isDry: boolean) =>
     start(async () => {
       callInputs.set(place, input);
       setOutcome(undefined);
-      setOutcome(await callProcedure({ database, asOf, module, procedure: name, input, isDry }));
+      setOutcome(await callProcedure({ database, retryKey, asOf, module, procedure: name, input, isDry }));
     });
   return (
     <Dialog title={`Call ${module}.${name}`} isLocked={isLocked} onClose={onClose}>

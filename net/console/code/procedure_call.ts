@@ -3,10 +3,12 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { type AsOf, type Database, isWalraftError } from "../../client/mod.ts";
 
 import { pack, unpack } from "../../common/packed_json.ts";
+import type { RetryKey } from "../parts/lost_writes.ts";
 import { describeChanges, readInput, showValue } from "./call_text.ts";
 
 interface ProcedureCall {
   readonly database: Database;
+  readonly retryKey: RetryKey;
   readonly asOf: AsOf | undefined;
   readonly module: string;
   readonly procedure: string;
@@ -46,13 +48,15 @@ interface Returned extends Pick<CallOutcome, "printed" | "changes"> {
   readonly result: unknown;
 }
 
-async function run({ database, asOf, module, procedure, input }: ProcedureCall): Promise<Returned> {
+async function run({ database, retryKey, asOf, module, procedure, input }: ProcedureCall): Promise<Returned> {
   let printed: string | undefined;
-  const calls = database.module(module, {
-    onPrinted: (lines) => printed = lines,
-    ...(asOf === undefined ? {} : { asOf }),
+  const result = await retryKey.send((key) => {
+    const calls = database.module(module, {
+      onPrinted: (lines) => printed = lines,
+      ...(asOf === undefined ? key : { asOf }),
+    });
+    return calls[procedure]!(readInput(input));
   });
-  const result = await calls[procedure]!(readInput(input));
   return { result, printed };
 }
 

@@ -1,6 +1,8 @@
+import { useState } from "preact/hooks";
 import type { Database } from "../../client/mod.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatNumberOf } from "../parts/format.ts";
+import { RetryKey } from "../parts/lost_writes.ts";
 import { report, showError } from "../parts/messages.ts";
 import { toCellText } from "../grid/cell.ts";
 import type { Row } from "./row_edit.ts";
@@ -20,8 +22,9 @@ const ROWS_NAMED = 5;
 
 export function DeleteRows({ database, table, rows, onDone, onClose }: DeleteRowsProps) {
   const text = formatNumberOf(rows.length, "row");
+  const [retryKey] = useState(() => new RetryKey());
   const confirm = async () => {
-    const { deleted, conflicting, ignored } = await deleteRows(database, table, rows);
+    const { deleted, conflicting, ignored } = await deleteRows(database, retryKey, table, rows);
     if (deleted > 0) report(`Deleted ${formatNumberOf(deleted, "row")} from ${table.name}`);
     if (conflicting > 0) {
       showError(

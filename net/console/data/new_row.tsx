@@ -4,6 +4,7 @@ import { messageOf } from "../../../core/base/thrown.ts";
 import { type Database, isWalraftError } from "../../client/mod.ts";
 import type { InputWarning } from "../grid/cell.ts";
 import { Dialog } from "../parts/dialog.tsx";
+import { RetryKey } from "../parts/lost_writes.ts";
 import { report } from "../parts/messages.ts";
 import { useAction } from "../parts/use_action.ts";
 import { type Editor, editorOf } from "./editors/editor_kind.ts";
@@ -30,6 +31,7 @@ export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) 
   );
   const { columns, context, typed, given, found, warnings, setWarnings, change } = useFields(table, editors);
   const { isBusy: isSaving, error, start } = useAction(`Cannot add a row to ${table.name}`, onClose);
+  const [retryKey] = useState(() => new RetryKey());
   const pickerOf = (column: TableColumn) => {
     const [editor, text = ""] = [editors.get(column), typed.get(column.name)];
     const onText = (next: string) => change(column, next);
@@ -40,7 +42,7 @@ export function NewRow({ database, table, rows, onDone, onClose }: NewRowProps) 
       [column.name, fromTypedText(text, column, context)] as const
     );
     start(async () => {
-      await addRow(database, table, new Map(values));
+      await addRow(database, retryKey, table, new Map(values));
       report(`Added a row to ${table.name}`);
       onDone();
     });

@@ -1,7 +1,8 @@
-import { useRef } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { AsOf, Database, SqlValue } from "../../client/mod.ts";
 import { CutValue, toTypedText } from "../grid/cell.ts";
 import { CellBox, type CellEditor, type CellInput } from "../grid/cell_box.tsx";
+import { RetryKey } from "../parts/lost_writes.ts";
 import { toHash } from "../place.ts";
 import { editorOf, storedText } from "./editors/editor_kind.ts";
 import { ValuePicker } from "./editors/value_picker.tsx";
@@ -35,6 +36,7 @@ export function RowCellBox(props: RowCellBoxProps) {
   const reason = props.readOnlyReason ??
     (column.isGenerated ? "Read-only: this is a generated column" : undefined);
   const seen = useRef(row);
+  const [retryKey] = useState(() => new RetryKey());
   const load = async (): Promise<SqlValue> => {
     const cell = row.cells[table.columns.indexOf(column)] ?? null;
     if (!(cell instanceof CutValue)) return cell;
@@ -46,7 +48,7 @@ export function RowCellBox(props: RowCellBoxProps) {
   const save = async (input: CellInput, before: SqlValue) => {
     const after = "typed" in input ? fromTypedText(input.typed, column, { isStrict, before }) : input.value;
     const isOverwriting = row !== seen.current;
-    onRow(await saveCell({ database, table, row, column, before, isOverwriting, after }, onRow));
+    onRow(await saveCell({ database, retryKey, table, row, column, before, isOverwriting, after }, onRow));
   };
   const editorFor = (value: SqlValue): CellEditor | undefined => {
     const editor = editorOf(table, column, value, props.rows);

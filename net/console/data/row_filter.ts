@@ -1,4 +1,5 @@
 import type { SqlParameter } from "../../client/mod.ts";
+import { caselessGlob } from "./caseless_glob.ts";
 import { type Affinity, affinityOf, type Table } from "./table_schema.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { FILE_NAME_COLUMNS } from "../grid/cell.ts";
@@ -71,9 +72,9 @@ function toCondition(name: string, { operator, text }: RowFilter, affinity: Affi
     case "not":
       return { sql: `(${name} IS NULL OR ${name} NOT IN (${marks}))`, params: values };
     case "contains":
-      return { sql: `${name} LIKE ? ESCAPE '\\'`, params: [`%${escapeLike(text)}%`] };
+      return { sql: `${name} GLOB ?`, params: [`*${caselessGlob(text)}*`] };
     case "begins":
-      return { sql: `${name} LIKE ? ESCAPE '\\'`, params: [`${escapeLike(text)}%`] };
+      return { sql: `${name} GLOB ?`, params: [`${caselessGlob(text)}*`] };
     default:
       return { sql: `${name} ${COMPARISONS[operator]} ?`, params: values.slice(-1) };
   }
@@ -99,8 +100,4 @@ export function parseNumber(text: string): SqlParameter | undefined {
     return BigInt.asIntN(64, integer) === integer ? integer : { real: Number(trimmed) };
   }
   return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(trimmed) ? { real: Number(trimmed) } : undefined;
-}
-
-function escapeLike(text: string): string {
-  return text.replace(/[\\%_]/g, "\\$&");
 }

@@ -2,6 +2,7 @@
 import type { Database, SqlParameter, SqlStatement, SqlValue } from "../../client/mod.ts";
 import { IN_OWN_ENTRY } from "../../client/write_calls.ts";
 import { CutValue, toCellText } from "../grid/cell.ts";
+import type { RetryKey } from "../parts/lost_writes.ts";
 import {
   changedColumns,
   countPresent,
@@ -19,6 +20,7 @@ const EXACT = { rows: "arrays", integers: "bigint", ...IN_OWN_ENTRY } as const;
 
 interface CellChange {
   readonly database: Database;
+  readonly retryKey: RetryKey;
   readonly table: Table;
   readonly row: Row;
   readonly column: TableColumn;
@@ -35,11 +37,11 @@ interface CellChange {
  * changes
  */
 export async function saveCell(change: CellChange, onConflict: (now: Row) => void): Promise<Row> {
-  const { database, table, row, column, before, isOverwriting, after } = change;
+  const { database, retryKey, table, row, column, before, isOverwriting, after } = change;
   const isCut = row.cells[table.columns.indexOf(column)] instanceof CutValue;
   const update = { column: column.name, before: isCut && !isOverwriting ? before : undefined, after };
   const exact = await withStoredBytes(readerOf(database, undefined), table, row);
-  const [changed] = await write(database, updateRow(table, exact, update));
+  const [changed] = await write(database, retryKey, updateRow(table, exact, update));
   if (changed !== undefined) return toRow(table, changed);
 
   const { sql, params } = selectRow(table, row);
@@ -75,10 +77,11 @@ function describeChanges(table: Table, before: Row, now: Row): string {
 
 export async function addRow(
   database: Database,
+  retryKey: RetryKey,
   table: Table,
   values: ReadonlyMap<string, SqlParameter>,
 ): Promise<void> {
-  const added = await write(database, insertRow(table, values));
+  const added = await write(database, retryKey, insertRow(table, values));
   if (added.length === 0) throw new Error(`No row was added: ${ignoredBy(table)} ignored it`);
 }
 
@@ -92,15 +95,25 @@ interface Deletion {
 }
 
 /** Deletes the rows that are unchanged since the user saw them. */
-export async function deleteRows(database: Database, table: Table, rows: readonly Row[]): Promise<Deletion> {
+export async function deleteRows(
+  database: Database,
+  retryKey: RetryKey,
+  table: Table,
+  rows: readonly Row[],
+): Promise<Deletion> {
   const read = readerOf(database, undefined);
   const exact: Row[] = [];
   for (const row of rows) exact.push(await withStoredBytes(read, table, row));
   // A statement's change count omits the selected rows that a cascade deleted first, so count the rows.
   const present = countPresent(table, exact);
-  const { results } = await database.batch<SqlValue[]>(
-    [...exact.map((row) => countUnchanged(table, row)), present, ...deleteStatements(table, exact), present],
-    EXACT,
+  const statements = [
+    ...exact.map((row) => countUnchanged(table, row)),
+    present,
+    ...deleteStatements(table, exact),
+    present,
+  ];
+  const { results } = await retryKey.send((key) =>
+    database.batch<SqlValue[]>(statements, { ...EXACT, ...key })
   );
   const counts = results.map(({ rows }) => Number(rows[0]?.[0]));
   const unchanged = counts.slice(0, rows.length).filter((count) => count > 0).length;
@@ -109,7 +122,13 @@ export async function deleteRows(database: Database, table: Table, rows: readonl
   return { deleted, conflicting, ignored: rows.length - deleted - conflicting };
 }
 
-async function write(database: Database, { sql, params }: SqlStatement): Promise<readonly SqlValue[][]> {
-  const { rows } = await database.execute<SqlValue[]>(sql, params, EXACT);
+async function write(
+  database: Database,
+  retryKey: RetryKey,
+  { sql, params }: SqlStatement,
+): Promise<readonly SqlValue[][]> {
+  const { rows } = await retryKey.send((key) =>
+    database.execute<SqlValue[]>(sql, params, { ...EXACT, ...key })
+  );
   return rows;
 }

@@ -53,6 +53,7 @@ export function ImportDialog({ database, table, onDone, onClose }: ImportDialogP
       action={plan === undefined ? "Import" : `Import ${formatNumberOf(plan.rows, "row")}`}
       isReady={!isReading && error === undefined && plan?.questions.length === 0}
       isAbortable
+      database={database}
       onConfirm={run}
       onClose={onClose}
     >

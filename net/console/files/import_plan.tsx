@@ -2,7 +2,7 @@ import type { ColumnType, Inspection } from "../../tabular/tabular_types.ts";
 import type { ImportChoices } from "./use_import_plan.ts";
 import { withoutFlags } from "./without_flags.ts";
 
-interface ImportPlanProps extends Pick<ImportChoices, "respond" | "rename" | "setType"> {
+interface ImportPlanProps extends Pick<ImportChoices, "hasHeader" | "respond" | "rename" | "setType"> {
   readonly plan: Inspection;
   /** Whether the table is new, in which case its columns can be renamed. */
   readonly isNew: boolean;
@@ -11,7 +11,7 @@ interface ImportPlanProps extends Pick<ImportChoices, "respond" | "rename" | "se
 const TYPES: readonly ColumnType[] = ["text", "integer", "real", "date", "blob", "any"];
 
 /** Shows the detected columns and asks the user to resolve any ambiguities. */
-export function ImportPlan({ plan, isNew, respond, rename, setType }: ImportPlanProps) {
+export function ImportPlan({ plan, isNew, hasHeader, respond, rename, setType }: ImportPlanProps) {
   return (
     <>
       {plan.questions.map(({ option, text, choices }) => (
@@ -28,6 +28,13 @@ export function ImportPlan({ plan, isNew, respond, rename, setType }: ImportPlan
           ))}
         </fieldset>
       ))}
+      {hasHeader === undefined || plan.questions.some(({ option }) => option === "header") ? null : (
+        <label>
+          <input type="checkbox" checked={hasHeader} onChange={() => respond("header", String(!hasHeader))} />
+          {" "}
+          The first row contains the column names
+        </label>
+      )}
       {plan.notes.map((note) => <p key={note} class="quiet">{withoutFlags(note)}</p>)}
       <div class="import-columns">
         <table>

@@ -22,6 +22,8 @@ export interface ImportChoices {
   /** Whether `plan` does not reflect the latest choice yet. */
   readonly isReading: boolean;
   readonly encoding: string | undefined;
+  /** Whether the first row holds the column names. Undefined unless the file is CSV. */
+  readonly hasHeader: boolean | undefined;
   readonly setEncoding: (encoding: string | undefined) => void;
   readonly respond: (option: Question["option"], value: string) => void;
   readonly rename: (position: number, name: string) => void;
@@ -81,6 +83,7 @@ export function useImportPlan(
     error: isLoading ? undefined : error,
     isReading: source !== undefined && isLoading,
     encoding: options.encoding,
+    hasHeader: found?.layout.format === "csv" ? options.header ?? found.layout.header : undefined,
     setEncoding: (encoding) => changeLayout(encoding === undefined ? {} : { encoding }),
     respond: (option, response) => {
       const change = REPLACING.includes(option)

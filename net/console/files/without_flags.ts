@@ -10,5 +10,6 @@ export function withoutFlags(text: string): string {
     .replace(USE_TYPE, (_, plain?: string, quoted?: string) => `choose the type ${plain ?? quoted}`)
     .replace(/pass its --encoding, such as \S+$/, "choose its encoding")
     .replace(/--encoding \S+; remove that option$/, "the chosen encoding; choose Unicode")
+    .replace(/use (?=--(?:quote|escape) )/, "import it on the command line, with walraft load ")
     .replace(OTHER_ADVICE, "");
 }

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
+import type { Database } from "../../client/mod.ts";
 import { useAction } from "./use_action.ts";
 import "./dialog.css";
 
@@ -58,16 +59,22 @@ interface ConfirmDialogProps extends DialogProps {
   readonly isReady?: boolean;
   /** Whether closing the dialog aborts `onConfirm`. Otherwise, it cannot be closed while that runs. */
   readonly isAbortable?: boolean;
+  /** The database that `onConfirm` writes to, which lets the user retry after an unknown outcome. */
+  readonly database?: Database;
   /** The button is disabled while this runs, and any error appears in the dialog. */
   readonly onConfirm: () => Promise<unknown>;
 }
 
 /** Asks the user to confirm the action described in `children`, runs it, and closes on success. */
 export function ConfirmDialog(props: ConfirmDialogProps) {
-  const { title, action, nameToType, onConfirm, onClose, children } = props;
+  const { title, action, nameToType, database, onConfirm, onClose, children } = props;
   const { isDangerous = false, staysOpen = false, isReady = true, isAbortable = false } = props;
   const [typed, setTyped] = useState("");
-  const { isBusy, error, start } = useAction(`${action} failed`, staysOpen ? undefined : onClose);
+  const { isBusy, isBlocked, error, start } = useAction(
+    `${action} failed`,
+    staysOpen ? undefined : onClose,
+    database,
+  );
   const isLocked = isBusy && !isAbortable;
   const submit = (event: Event) => {
     event.preventDefault();
@@ -92,11 +99,13 @@ export function ConfirmDialog(props: ConfirmDialogProps) {
         )}
         {error === undefined ? null : <p role="alert">{messageOf(error)}</p>}
         <div class="buttons">
-          <button type="button" disabled={isLocked} onClick={onClose}>Cancel</button>
+          <button type="button" disabled={isLocked} onClick={onClose}>
+            {isBlocked ? "Close" : "Cancel"}
+          </button>
           <button
             type="submit"
             class={isDangerous ? "dangerous" : "primary"}
-            disabled={isBusy || !isReady || (nameToType !== undefined && typed !== nameToType)}
+            disabled={isBusy || isBlocked || !isReady || (nameToType !== undefined && typed !== nameToType)}
           >
             {isBusy ? "Working…" : action}
           </button>

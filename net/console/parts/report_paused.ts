@@ -1,5 +1,9 @@
 import { report } from "./messages.ts";
 
+export function describePaused(name: string): string {
+  return `${name} is paused, so it runs no timers or jobs. To resume it, run walraft resume ${name}`;
+}
+
 export function reportPaused(name: string): void {
-  report(`${name} is paused, so it runs no timers or jobs. To resume it, run walraft resume ${name}`);
+  report(describePaused(name));
 }

@@ -1,5 +1,6 @@
 /** Describes where a script stopped, and what it had committed by then. */
 import { formatNumberOf } from "../parts/format.ts";
+import type { Outcome } from "../parts/lost_writes.ts";
 import type { ScriptError } from "./run_script.ts";
 import type { ScriptStatement } from "./script.ts";
 
@@ -30,6 +31,18 @@ export function describeInterruption(error: ScriptError, script: string, hasSeve
     sentences.push(last === undefined ? "Nothing was committed." : "Nothing after that was committed.");
   }
   return sentences.length === 1 ? error.message : sentences.join("\n");
+}
+
+/** Explains why a run was withheld after the previous one lost the response to a write. */
+export function describeLostWrite({ committed, inDoubt }: ScriptError, outcome: Outcome): string {
+  const subject = inDoubt.length > 1 ? "transaction that begins with" : "statement";
+  const result = {
+    committed: "did commit",
+    unknown: "may have committed",
+    not_done: `committed ${formatNumberOf(committed.length, "statement")}, but not`,
+  }[outcome];
+  return `Nothing was run, because the previous run ${result} the ${subject} ${excerptOf(inDoubt[0]!)}\n` +
+    "If you run the same statements now, they will be repeated.";
 }
 
 function excerptOf({ text }: ScriptStatement): string {

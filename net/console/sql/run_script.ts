@@ -1,7 +1,7 @@
 /** Runs the editor's statements with the shared script runner, and prepares their results for display. */
 import { messageOf } from "../../../core/base/thrown.ts";
 import { createsTemporary } from "../../../core/sql_text/temporary_names.ts";
-import type { AsOf, SqlRowArray, StatementResult } from "../../client/mod.ts";
+import type { AsOf, SqlRowArray, StatementResult, WalraftError } from "../../client/mod.ts";
 import { isWalraftError } from "../../client/mod.ts";
 import type { ScriptResponse } from "../../client/scripts/script_requests.ts";
 import { SCRIPT_RULES } from "../../client/scripts/script_rules.ts";
@@ -43,6 +43,8 @@ interface Stop {
   readonly offset?: number | undefined;
   /** The writes whose outcome is unknown. */
   readonly inDoubt?: readonly ScriptStatement[];
+  /** The error of their request. */
+  readonly lost?: WalraftError;
 }
 
 /** A script failed or was canceled. */
@@ -51,16 +53,18 @@ export class ScriptError extends Error {
   readonly statement: ScriptStatement;
   readonly offset: number | undefined;
   readonly inDoubt: readonly ScriptStatement[];
+  readonly lost: WalraftError | undefined;
 
   /** @param committed the writes that committed before the script stopped */
   constructor(
-    { message, statement, offset, inDoubt = [] }: Stop,
+    { message, statement, offset, inDoubt = [], lost }: Stop,
     readonly committed: readonly ScriptStatement[],
   ) {
     super(message);
     this.statement = statement;
     this.offset = offset;
     this.inDoubt = inDoubt;
+    this.lost = lost;
   }
 }
 
@@ -93,13 +97,12 @@ export async function* runScript(
   const committed: ScriptStatement[] = [];
   const late = delayed(signal, CANCEL_GRACE_MS);
   const runner = new ScriptRunner<ScriptStatement>(connection, SCRIPT_RULES.console, {
-    send: async (attempt, sent, isAlone) => {
-      const writes = sent.filter(mayWrite);
-      const response = await send(cancelable(attempt, signal, writes.length > 0), sent, isAlone, confirm);
-      for (const write of writes) committed.push(write);
-      return response;
-    },
-    onResult: (statement, result) => {
+    send: (attempt, sent, isAlone) =>
+      send(cancelable(attempt, signal, sent.some(mayWrite)), sent, isAlone, confirm),
+    onResult: (statement, result, isRolledBack) => {
+      // A transaction is sent whole, so it has ended by the time its results arrive.
+      const isReport = statement.keyword === "PRAGMA" && result.columns.length > 0;
+      if (mayWrite(statement) && !isReport && !isRolledBack) committed.push(statement);
       latest = toOutcome(statement, result);
       if (result.columns.length > 0) outcomes.push(latest);
     },
@@ -209,8 +212,8 @@ function describeChanges({ keyword }: ScriptStatement, changes: number): string 
 
 function toStop(thrown: unknown, current: ScriptStatement, signal: AbortSignal): Stop {
   if (thrown instanceof MissingCommit) {
-    const message = "The transaction did not run, because BEGIN and COMMIT must run together. " +
-      "Select both, or click Run all";
+    const message = "The transaction did not run, because this run has no COMMIT for it. " +
+      "Add a COMMIT if it is missing, and run it together with its BEGIN";
     return { message, statement: current };
   }
   const failure = thrown instanceof ScriptFailure ? thrown as ScriptFailure<ScriptStatement> : undefined;
@@ -225,7 +228,7 @@ function toStop(thrown: unknown, current: ScriptStatement, signal: AbortSignal):
       statement,
     };
   }
-  if (cause.mayHaveCommitted) return { message, statement, inDoubt: sent.filter(mayWrite) };
+  if (cause.mayHaveCommitted) return { message, statement, inDoubt: sent.filter(mayWrite), lost: cause };
   const { offset } = cause.details;
   return {
     message: sent[0] === current ? message : `The transaction was rolled back. ${message}`,

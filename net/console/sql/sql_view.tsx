@@ -79,10 +79,12 @@ function SqlWorkspace(
         ? null
         : <DestructiveDialog key={run.pending.statements[0]?.start} {...run.pending} />}
       <div class="results">
-        {run.outcomes.map((outcome, i) => (
-          <ResultView key={`${run.id} ${i}`} {...{ outcome, database, asOf }} />
+        {run.others === 0
+          ? null
+          : <p class="quiet">{formatNumberOf(run.others, "earlier result")} not shown</p>}
+        {run.outcomes.map((outcome) => (
+          <ResultView key={`${run.id} ${outcome.number}`} {...{ outcome, database, asOf }} />
         ))}
-        {run.others === 0 ? null : <p class="quiet">{formatNumberOf(run.others, "more statement")} done</p>}
       </div>
     </div>
   );

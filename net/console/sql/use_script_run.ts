@@ -1,18 +1,21 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { messageOf } from "../../../core/base/thrown.ts";
 import { ScriptConnection } from "../../client/scripts/script_runner.ts";
 import type { AsOf, Database } from "../../client/mod.ts";
+import { outcomeOf } from "../parts/lost_writes.ts";
 import { report, showError } from "../parts/messages.ts";
 import { useAction } from "../parts/use_action.ts";
 import type { Confirm } from "./destructive.ts";
 import type { PendingConfirmation } from "./destructive_dialog.tsx";
-import { describeInterruption } from "./interruption.ts";
+import { describeInterruption, describeLostWrite } from "./interruption.ts";
 import { mayWrite, runScript, ScriptError, type StatementOutcome } from "./run_script.ts";
 import type { ScriptStatement } from "./script.ts";
 import type { TextMark } from "./sql_editor.tsx";
 
 interface ScriptRun {
   readonly id: number;
-  readonly outcomes: readonly StatementOutcome[];
+  /** Each outcome has its position in the run, which stays the same when earlier ones are omitted. */
+  readonly outcomes: readonly (StatementOutcome & { readonly number: number })[];
   /** The number of outcomes omitted because they exceed `OUTCOMES_MAX`. */
   readonly others: number;
   readonly error: string | undefined;
@@ -22,9 +25,12 @@ interface ScriptRun {
 const NOTHING = { outcomes: [], others: 0, error: undefined, mark: undefined };
 const OUTCOMES_MAX = 100;
 
+/** At the limit, omits the oldest status message, or else the oldest result set. */
 function withOutcome(run: ScriptRun, outcome: StatementOutcome): ScriptRun {
-  if (run.outcomes.length >= OUTCOMES_MAX) return { ...run, others: run.others + 1 };
-  return { ...run, outcomes: [...run.outcomes, outcome] };
+  const outcomes = [...run.outcomes, { ...outcome, number: run.outcomes.length + run.others }];
+  if (outcomes.length <= OUTCOMES_MAX) return { ...run, outcomes };
+  const omitted = Math.max(0, run.outcomes.findIndex(({ columns }) => columns.length === 0));
+  return { ...run, outcomes: outcomes.toSpliced(omitted, 1), others: run.others + 1 };
 }
 
 /**
@@ -35,6 +41,8 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined, onEnd: 
   const [run, setRun] = useState<ScriptRun>({ ...NOTHING, id: 0 });
   const action = useAction("Cannot run the script");
   const abort = useRef<AbortController | undefined>(undefined);
+  /** The interruption whose last write may have committed. */
+  const unresolved = useRef<ScriptError>(undefined);
   const hasLeft = useRef(false);
   const [pending, setPending] = useState<PendingConfirmation>();
   const elapsedMs = useElapsed(action.isBusy && pending === undefined);
@@ -62,10 +70,12 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined, onEnd: 
     };
     const statements = asPlan ? chosen.map(toPlan) : chosen;
     const hasWrites = statements.some(mayWrite);
+    setRun(({ id }) => ({ ...NOTHING, id: id + 1 }));
+    const obstacle = hasWrites ? await resolveLostWrite(database, unresolved) : undefined;
+    if (obstacle !== undefined) return setRun((before) => ({ ...before, error: obstacle }));
     // A page that is closed or reloaded cannot report what committed, so the browser asks first.
     const askBeforeUnload = (event: Event) => event.preventDefault();
     if (hasWrites) addEventListener("beforeunload", askBeforeUnload);
-    setRun(({ id }) => ({ ...NOTHING, id: id + 1 }));
     try {
       for await (const outcome of runScript(statements, { connection, asOf, signal, confirm })) {
         setRun((before) => withOutcome(before, outcome));
@@ -73,6 +83,7 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined, onEnd: 
       if (hasLeft.current && hasWrites) report(`The script on ${database.name} finished`);
     } catch (error) {
       if (!(error instanceof ScriptError)) throw error;
+      if (error.inDoubt.length > 0) unresolved.current = error;
       const description = describeInterruption(error, text, statements.length > 1);
       if (hasLeft.current && hasWrites) {
         showError(`You left a running script on ${database.name}`, description);
@@ -93,6 +104,24 @@ export function useScriptRun(database: Database, asOf: AsOf | undefined, onEnd: 
     start: (...script: Parameters<typeof execute>) => action.start(() => execute(...script)),
     cancel: () => abort.current?.abort(),
   };
+}
+
+/** Returns why the next writes must not run yet. After the user has seen the outcome, they may. */
+async function resolveLostWrite(
+  database: Database,
+  unresolved: { current: ScriptError | undefined },
+): Promise<string | undefined> {
+  const error = unresolved.current;
+  if (error?.lost === undefined) return undefined;
+  try {
+    const outcome = await outcomeOf(database, error.lost);
+    unresolved.current = undefined;
+    return outcome === "not_done" && error.committed.length === 0
+      ? undefined
+      : describeLostWrite(error, outcome);
+  } catch (cause) {
+    return `Nothing was run, because the outcome of the previous run is still unknown. ${messageOf(cause)}`;
+  }
 }
 
 const PLAN = "EXPLAIN QUERY PLAN ";

@@ -37,7 +37,7 @@ export function RollbackDialog(
     const done = await database.rollback({ ...target, keepAs, paused });
     reportWarnings(done);
     report(`Rolled back ${database.name} to ${becomes}`);
-    if (paused) reportPaused(database.name);
+    if (done.paused) reportPaused(database.name);
     onDone(done.keptAs);
   };
   return (
@@ -83,8 +83,10 @@ export function RestoreDialog(
 ) {
   const { name } = database;
   const restore = async () => {
-    reportWarnings(await database.restoreAsOf(asOf, { replace: exists }));
+    const done = await database.restoreAsOf(asOf, { replace: exists });
+    reportWarnings(done);
     report(`Restored ${name} to its state at ${when}`);
+    if (done.paused) reportPaused(name);
     onDone();
   };
   return (

@@ -3,6 +3,7 @@ import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import type { Database, DatabaseInfo, PastChange } from "../../client/mod.ts";
 import { describePointInTime } from "../frame/point_in_time.ts";
 import { useMount } from "../mounts/use_mount.ts";
+import { describePaused } from "../parts/report_paused.ts";
 import { go, toHash } from "../place.ts";
 import { hasPermission, type ViewProps } from "../session.ts";
 import { type DialogWording, RestoreDialog, RollbackDialog } from "./back_dialogs.tsx";
@@ -12,6 +13,7 @@ import { Comparison } from "./comparison.tsx";
 import { proposeName } from "./new_name.ts";
 import { RollbackEffects } from "./rollback_effects.tsx";
 import { UndoDialog } from "./undo_dialog.tsx";
+import { useUndoable } from "./use_undoable.ts";
 
 interface PointInTimePanelProps
   extends Pick<ViewProps, "me" | "onDatabasesChanged" | "onPointInTimeChanged"> {
@@ -54,16 +56,15 @@ export function PointInTimePanel(props: PointInTimePanelProps) {
   return (
     <section class="point-in-time-panel" aria-label="Selected point in time">
       {keptAs === undefined ? null : <KeptNote keptAs={keptAs} onUndo={() => setOpen("kept")} />}
+      {info?.paused ? <p class="warning">{describePaused(name)}</p> : null}
       {props.isSearching ? <p class="quiet">Looking for the latest change…</p> : (
         <>
-          <header>
-            <h1>{name} {when === undefined ? "now" : `at ${when}`}</h1>
-            <Actions
-              {...props}
-              mayBranch={branchName !== undefined}
-              onOpen={setOpen}
-            />
-          </header>
+          <Heading
+            {...props}
+            {...{ when, firstIndex }}
+            mayBranch={branchName !== undefined}
+            onOpen={setOpen}
+          />
           {info === undefined
             ? <p class="quiet">This database was dropped. Its history is in the archive.</p>
             : null}
@@ -155,13 +156,47 @@ function KeptNote({ keptAs, onUndo }: { readonly keptAs: string; readonly onUndo
   );
 }
 
-interface ActionsProps extends PointInTimePanelProps {
+interface HeadingProps extends PointInTimePanelProps {
+  readonly when: string | undefined;
+  /** The first log entry that the selected change combines. */
+  readonly firstIndex: number;
   readonly mayBranch: boolean;
   readonly onOpen: (open: Open) => void;
 }
 
+function Heading(props: HeadingProps) {
+  const { database, info, pointInTime, me, when, firstIndex } = props;
+  const { name } = database;
+  const isMounted = useMount().owner !== undefined;
+  // An undo also reads the state before the change.
+  const mayUndo = name !== SETTINGS_DATABASE && !isMounted &&
+    (pointInTime?.index ?? 0) > (info?.historyIndex ?? Infinity) &&
+    hasPermission(me, "write", name);
+  const isUndoable = useUndoable(database, firstIndex, mayUndo ? pointInTime?.index : undefined);
+  return (
+    <>
+      <header>
+        <h1>{name} {when === undefined ? "now" : `at ${when}`}</h1>
+        <Actions {...props} mayUndo={isUndoable === true} />
+      </header>
+      {isUndoable === false
+        ? (
+          <p class="quiet">
+            A schema change cannot be undone alone. Go to the previous state, and undo all later changes.
+          </p>
+        )
+        : null}
+    </>
+  );
+}
+
+interface ActionsProps extends HeadingProps {
+  readonly mayUndo: boolean;
+}
+
 function Actions(
-  { database: { name }, info, pointInTime, me, mayBranch, onOpen, onPointInTimeChanged }: ActionsProps,
+  { database: { name }, info, pointInTime, me, mayBranch, mayUndo, onOpen, onPointInTimeChanged }:
+    ActionsProps,
 ) {
   const index = pointInTime?.index;
   const isPresent = info !== undefined && (pointInTime === undefined || (index ?? 0) >= info.index);
@@ -171,9 +206,6 @@ function Actions(
   const isMounted = useMount().owner !== undefined;
   const mayReturn = isUserDatabase && !isMounted && pointInTime !== undefined &&
     hasPermission(me, "schema", name);
-  // An undo also reads the state before the change.
-  const mayUndo = isUserDatabase && !isMounted && (index ?? 0) > (info?.historyIndex ?? Infinity) &&
-    hasPermission(me, "write", name);
   const browse = () => {
     onPointInTimeChanged(isPresent ? undefined : index);
     go({ view: "data", database: name, rest: [] });

@@ -59,6 +59,7 @@ export function UndoDialog({ database, firstIndex, lastIndex, onDone, onClose }:
       title={`Undo a change in ${database.name}`}
       action="Undo change"
       isReady={ready !== undefined && ready.tables.length > 0}
+      database={database}
       onConfirm={undo}
       onClose={onClose}
     >
@@ -101,7 +102,7 @@ function ChangeChoice({ changes, index, choose }: ChangeChoiceProps) {
       <select value={index ?? ""} onChange={(event) => choose(Number(event.currentTarget.value))}>
         <option value="" disabled>No change chosen</option>
         {changes.map((change) => (
-          <option key={change.index} value={change.index}>
+          <option key={change.index} value={change.index} disabled={change.changesTables}>
             {formatClock(change.time)}: {describeChange(change)}
           </option>
         ))}

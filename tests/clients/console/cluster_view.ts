@@ -53,6 +53,8 @@ Deno.test({
     await page.see(/Node \d was elected leader in term \d+[^]*This page got no response from node/);
     await page.see("which served this page, is unreachable");
     await page.see("2 of 3 nodes online");
+    const replication = `document.querySelector(".unreachable [data-name=Replication]").innerText`;
+    equal(await page.page.evaluate(replication), "Unreachable");
     // The console keeps working even though the node that served it is down.
     await page.click("Database");
     await page.click("New database");
@@ -63,6 +65,12 @@ Deno.test({
     leader.start();
     await page.see(/Node \d caught up/);
     await page.see("All 3 nodes online");
+
+    const { id } = (await clientOf(cluster).cluster()).members.find(({ role }) => role === "voter")!;
+    await clientOf(cluster).changeMember(id, { role: "stand_by" });
+    await page.see(/All 3 nodes online\s+Writes are acknowledged once 2 voting nodes/);
+    await clientOf(cluster).changeMember(id, { role: "voter" });
+    await page.see("so one node can fail");
 
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await page.see("No response from any node");

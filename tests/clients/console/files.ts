@@ -69,6 +69,21 @@ Deno.test({
       deepEqual(await rowsOf("SELECT before FROM years"), [["2023"], ["1"], ["3"]]);
     });
 
+    await test.step("the header can be switched off", async () => {
+      await chooseFile("people.csv", "Anna,Oslo\nBob,Bergen\nCarl,Rome\n");
+      await page.see("Import 2 rows");
+      await page.click("The first row contains the column names", "dialog");
+      await page.see("Import 3 rows");
+      await finishImport("people");
+      deepEqual((await rowsOf("SELECT * FROM people"))[0], ["Anna", "Oslo"]);
+    });
+
+    await test.step("advice about quotes names the command that has the option", async () => {
+      await chooseFile("quotes.csv", 'name,size\n"a,1\n');
+      await page.see("import it on the command line, with walraft load --quote none");
+      await page.click("Cancel", "dialog");
+    });
+
     await test.step("a new table never adds to an existing one", async () => {
       await chooseFile("VISIT.csv", "day,room\n2024-01-02,7\n");
       await page.click("Import 1 row", "dialog");

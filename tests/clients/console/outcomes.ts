@@ -75,8 +75,34 @@ Deno.test({
 
       await write(page, `${inserts(1)}\nBEGIN;\n${inserts(2)}`);
       await page.click("Run all");
+      await page.see("Add a COMMIT if it is missing");
       await page.see(/stopped at line 2: BEGIN\s+1 statement committed/);
       equal(await takeCount(), 1);
+    });
+
+    await test.step("the counts omit reports and statements that were rolled back", async () => {
+      const partial = `BEGIN; ${inserts(1)} SAVEPOINT s; ${inserts(2)} ${inserts(3)} ROLLBACK TO s; COMMIT;`;
+      await write(page, partial);
+      await page.click("Run all");
+      await page.see("1 statement committed, 1 row changed");
+      equal(await takeCount(), 1);
+
+      await write(page, `${partial}\nBEGIN; ${inserts(4)} ROLLBACK; SELECT nope`);
+      await page.click("Run all");
+      await page.see("1 statement committed, the last on line 1");
+      equal(await takeCount(), 1);
+
+      await write(page, "PRAGMA table_info(t); SELECT nope");
+      await page.click("Run all");
+      await page.see("Nothing was committed");
+    });
+
+    await test.step("a long script shows its result sets and its last messages", async () => {
+      const many = inserts(...Array(105).keys());
+      await write(page, `SELECT 'fir' || 'st'; ${many} SELECT count(*) || ' in all' FROM t`);
+      await page.click("Run all");
+      await page.see(/7 earlier results not shown[^]*first[^]*105 in all/);
+      equal(await takeCount(), 105);
     });
 
     await test.step("Cancel waits for the write in flight, and counts it", async () => {
@@ -173,6 +199,13 @@ Deno.test({
       await page.click("Save");
       await page.see("Nothing was saved: an ON CONFLICT clause");
       await page.click("Close", ".cell-box");
+    });
+
+    await test.step("a text filter ignores case in every script", async () => {
+      await database.batch(["CREATE TABLE fruit (name)", "INSERT INTO fruit VALUES ('Äpfel'), ('Apfel')"]);
+      await visit(page, `data/shop/fruit/where/name/contains/${encodeURIComponent("äpf")}`);
+      await page.see("Äpfel");
+      await page.see("Rows 1 to 1 of 1");
     });
 
     await test.step("a filter is removed when its column is renamed", async () => {

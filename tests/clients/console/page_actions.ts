@@ -61,3 +61,26 @@ export async function holdRequest(page: ConsolePage, text: string): Promise<void
 export async function untilHeld(page: ConsolePage): Promise<void> {
   await page.page.waitForFunction("globalThis.release !== undefined", { polling: 30 });
 }
+
+/**
+ * Takes the page offline at the next request whose URL or body contains `text`, until it calls `reconnect()`.
+ * @param isDelivered whether the node receives that request, so that only its response is lost
+ */
+export async function disconnectAt(page: ConsolePage, text: string, isDelivered = true): Promise<void> {
+  await page.page.evaluate(`{
+    const send = fetch;
+    const now = performance.now.bind(performance);
+    let skippedMs = 0;
+    performance.now = () => now() + skippedMs;
+    globalThis.isOffline = false;
+    globalThis.reconnect = () => globalThis.fetch = send;
+    globalThis.fetch = async (url, init) => {
+      if (!isOffline && !(url + init?.body).includes(${JSON.stringify(text)})) return await send(url, init);
+      if (!isOffline && ${isDelivered}) await send(url, init);
+      isOffline = true;
+      // Use up the client's time for retries.
+      skippedMs += 600_000;
+      throw new TypeError("Failed to fetch");
+    };
+  }`);
+}

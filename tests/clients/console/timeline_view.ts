@@ -6,6 +6,7 @@ import { eventually, ProcessCluster } from "../../cluster/process_cluster.ts";
 import { deployment } from "../../support/module_text.ts";
 import { type ConsolePage, hasBrowser } from "../console_browser.ts";
 import { sharedBrowser, TOKEN } from "./fixtures.ts";
+import { visit } from "./page_actions.ts";
 
 /** Waits before writing, because the history merges changes that are close together. */
 async function change(database: Database, sql: string): Promise<void> {
@@ -118,6 +119,14 @@ Deno.test({
       await page.see("saved as database shop-undone-");
       equal(await count(), 2);
       await page.see("shop is paused");
+
+      // Without the option, a paused database stays paused.
+      await page.miss("Rolled back shop");
+      await page.click("Undo the rollback…");
+      await page.fill("Keep the current state as", "again", "dialog");
+      await page.click("Roll back", "dialog .buttons");
+      await page.see(/Rolled back shop[^]*shop is paused.* run walraft resume shop/);
+      await shop.rollback({ to: "again" });
       equal(await shop.resume(), true);
     });
 
@@ -164,7 +173,8 @@ Deno.test({
     await using cluster = await ProcessCluster.start(1, ["--exit-with-parent", "--retain", "1h"]);
     const browser = await sharedBrowser();
     const { url } = cluster.nodes[0]!;
-    const board = connect(url).database("board");
+    const client = connect(url);
+    const board = client.database("board");
     const count = async (table: string) => (await board.first(`SELECT count(*) AS n FROM ${table}`))?.n;
     await board.batch([
       "CREATE TABLE task (id)",
@@ -214,6 +224,30 @@ Deno.test({
     await page.click("Undo change", "dialog");
     await page.see("except for note (rowid = 2)");
     equal((await board.first("SELECT group_concat(id) AS ids FROM note"))?.ids, "1,9,3");
+
+    /** Makes a change that has its own timeline entry, selects it, and returns its route. */
+    const select = async (sql: string): Promise<string> => {
+      await change(board, sql);
+      const { index } = await client.describeDatabase("board");
+      const route = `timeline/board/${new Date().toISOString()}/${index}`;
+      await visit(page, route);
+      await page.page.reload();
+      return route;
+    };
+    await board.execute("CALL modules.remove(?)", ['{"name":"board"}']);
+    const deletion = await select("DELETE FROM task");
+    await page.click("Undo this change…");
+    await page.click("Undo change", "dialog");
+    await page.see("Undid the change at index");
+    await visit(page, deletion);
+    await page.see(/rows of task\s+3 removed/);
+    await page.click("Undo this change…");
+    await page.see("the change is already undone");
+    await page.click("Cancel", "dialog");
+
+    await select("DROP TABLE task");
+    await page.see("A schema change cannot be undone alone");
+    doesNotMatch(await page.text(), /Undo this change/);
     deepEqual(page.faults, []);
   },
 });

@@ -31,9 +31,13 @@ const counter = (name: string, help: string, value: number): Metric => ({
 /** Prometheus abandons a scrape after 10 seconds by default. */
 const SURVEY_WAIT_MS = 1_000;
 
-/** Like `nodeMetrics`, but first measures disk and memory usage. */
+/** Like `nodeMetrics`, but first measures disk and memory usage, and counts the due jobs. */
 export async function scrapeMetrics(runtime: NodeRuntime): Promise<Metric[]> {
-  await runtime.traffic.survey.refresh(SURVEY_WAIT_MS);
+  const { traffic, group: { driver, dueJobs } } = runtime;
+  await Promise.all([
+    traffic.survey.refresh(SURVEY_WAIT_MS),
+    driver.role === "leader" && dueJobs.refresh(SURVEY_WAIT_MS),
+  ]);
   return nodeMetrics(runtime);
 }
 
@@ -91,6 +95,7 @@ export function nodeMetrics(runtime: NodeRuntime): Metric[] {
       quarantine.rejected().length,
     ),
     ...callMetrics(pool),
+    ...dueJobMetrics(group),
     ...timerMetrics(group),
     ...liveMetrics(group),
     ...archiveMetrics(group),
@@ -301,6 +306,24 @@ function callMetrics({ calls, longestJobRunMs }: SqlPool): Metric[] {
       "Run time of the oldest job whose lease this node renewed in the last minute",
       longestJobRunMs / 1_000,
     ),
+  ];
+}
+
+function dueJobMetrics({ dueJobs: { backlog: { dueCount, oldest } } }: Group): Metric[] {
+  const help =
+    "Time that the oldest due job has waited for a worker, with the label database; only on the leader";
+  return [
+    gauge(
+      "jobs_due",
+      "Due jobs that wait for a worker, except in paused databases; 0 on followers",
+      dueCount,
+    ),
+    {
+      ...gauge("job_oldest_due_seconds", help, 0),
+      samples: oldest === undefined
+        ? []
+        : [{ labels: { database: oldest.database }, value: oldest.ageMs / 1_000 }],
+    },
   ];
 }
 

@@ -67,6 +67,8 @@ const CASES: readonly (readonly [name: string, metric: string, values: string, a
   ["one brief pause", "walraft_fleet_paused_databases", "0+0x5 1 0+0x115"],
   ["a lost database", "walraft_fleet_lost_databases", "1+0x120", "WalraftFleetDatabaseLost"],
   ["a mount at its quota", "walraft_mount_at_quota", "0+0x5 1+0x4 0+0x110", "WalraftMountAtQuota"],
+  ["a dead worker", "walraft_job_oldest_due_seconds", "0+60x120", "WalraftJobsWaiting"],
+  ["a busy worker", "walraft_job_oldest_due_seconds", "0+60x5 ".repeat(20).trim()],
   ["deliberate errors", "walraft_procedure_calls_failed_total", "0+9x120"],
 ];
 

@@ -312,6 +312,15 @@ const RULES: readonly Alert[] = [
     whatToDo: "Raise the limit with walraft quota, or delete files or rows through the application.",
   },
   {
+    name: "WalraftJobsWaiting",
+    when: "max by (job, fleet_cluster, database) (walraft_job_oldest_due_seconds) > 900",
+    lasts: "0s",
+    severity: "warning",
+    summary: "A due job in {{ $labels.database }} has waited {{ $value | humanizeDuration }} for a worker",
+    whatToDo:
+      "Run walraft jobs on that database to see the job's name. Restart its worker, or start more workers.",
+  },
+  {
     name: "WalraftReadsWait",
     when: "min_over_time(walraft_waiting_reads[5m]) > 0",
     lasts: "0s",

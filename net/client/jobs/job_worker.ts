@@ -1,5 +1,6 @@
 import type { Runtime } from "../calls/runtime.ts";
 import { knownOptions } from "../values/option_checks.ts";
+import { isWalraftError } from "../walraft_error.ts";
 import type { Job } from "./job.ts";
 import { ignoreFailure, type JobSource, type WorkerSettings } from "./job_source.ts";
 
@@ -19,6 +20,7 @@ export interface JobWorkerOptions {
 }
 
 const LEASE_MS = 30_000;
+const NOT_ENDED = "The loop body ended without job.done()";
 
 /**
  * Takes jobs from a queue. Iterate to process them one at a time, as in `for await (const job of
@@ -62,9 +64,16 @@ export class JobWorker<Data = unknown> implements AsyncIterable<Job<Data>> {
           // A body that caught the failure of `done(work)` or `fail()` has not done the job.
           if (job.wasEndCalled) hasEndedAny = true;
           else if (source.complete !== undefined) await source.complete(job);
-          else if (!hasEndedAny && !job.signal.aborted && !this.#signal.aborted) throw neverEnded(job);
+          else if (!hasEndedAny && !job.signal.aborted && !this.#signal.aborted) {
+            // The worker may learn only from this call that its lease was lost.
+            const isLost = await job.fail(NOT_ENDED).then(
+              () => false,
+              (error) => isWalraftError(error, "not_found"),
+            );
+            if (!isLost) throw neverEnded(job);
+          }
         } finally {
-          if (!job.isEnded) await ignoreFailure(job.fail("The loop body ended without job.done()"));
+          if (!job.isEnded) await ignoreFailure(job.fail(NOT_ENDED));
           source.release(job);
         }
       }

@@ -176,6 +176,15 @@ Deno.test("a loop that continues without ever having ended a job throws, and rec
     assert.deepEqual([runs, (await db.jobs.list({ state: "failed" })).length], [1, 1]);
   }));
 
+Deno.test("a loop does not throw for a job whose lost lease it has not noticed", () =>
+  withCluster(async ({ db }) => {
+    for (const data of ["lost", "last"]) await db.jobs.add("mail", data);
+    for await (const job of db.jobs("mail")) {
+      if (job.data === "last") break;
+      await db.jobs.remove(job.id);
+    }
+  }));
+
 Deno.test("a loop may skip a job after it has ended another, lost the lease or been aborted", () =>
   withCluster(async ({ db }) => {
     for (const data of ["lost", "done", "skipped", "last"]) await db.jobs.add("mail", data, { retries: 0 });

@@ -13,10 +13,13 @@ type HranaValue =
   | { readonly type: "float"; readonly value: number }
   | { readonly type: "blob"; readonly base64: string };
 
+/** `JSON.stringify` writes a negative zero as 0, so a request has its raw JSON text instead. */
+type HranaArgument = HranaValue | { readonly type: "float"; readonly value: object };
+
 export interface HranaStatement {
   readonly sql: string;
-  readonly args?: readonly HranaValue[];
-  readonly named_args?: readonly { readonly name: string; readonly value: HranaValue }[];
+  readonly args?: readonly HranaArgument[];
+  readonly named_args?: readonly { readonly name: string; readonly value: HranaArgument }[];
 }
 
 export interface HranaResult {
@@ -42,7 +45,7 @@ export function toHranaStatement({ sql, params }: SqlStatement, path: string): H
   };
 }
 
-function toHrana(value: Encoded, path: string): HranaValue {
+function toHrana(value: Encoded, path: string): HranaArgument {
   if (value === null) return { type: "null" };
   if (typeof value === "string") return { type: "text", value };
   if (typeof value === "boolean") return { type: "integer", value: value ? "1" : "0" };
@@ -52,6 +55,9 @@ function toHrana(value: Encoded, path: string): HranaValue {
   if ("int64" in value) return { type: "integer", value: String(value.int64) };
   if ("base64" in value) return { type: "blob", base64: String(value.base64) };
   const real = Number(value.real);
+  if (Object.is(real, -0)) {
+    return { type: "float", value: (JSON as JSON & { rawJSON(text: string): object }).rawJSON("-0.0") };
+  }
   if (Number.isFinite(real)) return { type: "float", value: real };
   throw invalidArgument(`Cannot bind ${path} in a transaction: libSQL's protocol cannot represent ${real}`);
 }

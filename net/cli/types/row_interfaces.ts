@@ -12,6 +12,8 @@ export interface ColumnInfo {
   /** Whether the column is an alias for the rowid. */
   readonly isRowid?: boolean;
   readonly isGenerated?: boolean;
+  /** Whether the column belongs to an FTS5 table. */
+  readonly isFullText?: boolean;
   /** The SQL of the column's DEFAULT clause. */
   readonly defaultSql: string | null;
   /** The literal types of all non-null values that the column allows, if they are known. */
@@ -29,13 +31,15 @@ const TYPES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/INT|SERIAL/, ["integer"]],
   [/CHAR|CLOB|TEXT|UUID/, ["string"]],
   [/STRING|DATE|TIME|JSON|ENUM/, ["string", "number", "integer"]],
-  [/BLOB|BINARY/, ["Uint8Array"]],
+  [/BLOB|BINARY|^FLOAT32 *\(/, ["Uint8Array"]],
   [/BOOL/, ["integer"]],
   [/REAL|FLOA|DOUB/, ["number"]],
   [/DEC|NUM/, ["number", "integer"]],
 ];
 /** Matches default values that are stored as strings even in a numeric column, as in `BOOLEAN DEFAULT 'false'`. */
 const STRING_DEFAULT = /^(?:'(?![+-]?\d+(?:\.\d*)?')|current_(?:date|time)|(?:date|time|datetime)\s*\()/i;
+/** Matches the declared types of vector columns. */
+const VECTOR = /^(?:F32_BLOB|FLOAT32 *\()/i;
 /** The type of a column that can hold any value. */
 const ANY = "SqlValue";
 
@@ -59,12 +63,28 @@ export function kyselyTables(
   const fieldOf = (column: ColumnInfo): [string, string] => {
     const type = typeOf(column, integers);
     if (column.isGenerated) return [column.name, `kysely.GeneratedAlways<${type}>`];
-    return [column.name, column.isRowid || column.defaultSql !== null ? `kysely.Generated<${type}>` : type];
+    const isOptional = column.isRowid || column.defaultSql !== null;
+    if (VECTOR.test(column.type) && column.override === undefined) {
+      const input = `${type} | Float32Array`;
+      return [
+        column.name,
+        `kysely.ColumnType<${type}, ${input}${isOptional ? " | undefined" : ""}, ${input}>`,
+      ];
+    }
+    return [column.name, isOptional ? `kysely.Generated<${type}>` : type];
   };
+  const searchFields: Fields = [
+    ["rowid", `kysely.Generated<${integers}>`],
+    ["rank", "kysely.GeneratedAlways<number>"],
+  ];
+  const fieldsOf = (own: readonly ColumnInfo[]): Fields => [
+    ...own.map(fieldOf),
+    ...own[0]!.isFullText ? searchFields : [],
+  ];
   const relations = [...Map.groupBy(columns, ({ relation }) => relation)];
   return interfaceText(
     names.add("DB"),
-    relations.map(([relation, own]) => [relation, objectText(own.map(fieldOf), "  ")]),
+    relations.map(([relation, own]) => [relation, objectText(fieldsOf(own), "  ")]),
   );
 }
 

@@ -23,13 +23,15 @@ const RELATIONS = `
 const COLUMNS = `
   SELECT name, type, dflt_value AS defaultSql,
     "notnull" = 0 AND (pk = 0 OR EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')) AS nullable,
-    pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') AS alias, hidden
+    pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') AS alias, hidden,
+    EXISTS (SELECT 1 FROM pragma_table_xinfo(?1) WHERE hidden = 1 AND name = 'rank') AS ranked
   FROM pragma_table_xinfo(?1) WHERE hidden <> 1 ORDER BY cid`;
 
 interface ColumnRow extends Pick<ColumnInfo, "name" | "type" | "defaultSql"> {
   readonly nullable: number;
   readonly alias: number;
   readonly hidden: number;
+  readonly ranked: number;
 }
 
 export async function readColumns(
@@ -44,13 +46,14 @@ export async function readColumns(
     const checks = unions && type === "table" ? checkLiterals(sql) : undefined;
     try {
       const { rows } = await db.query<ColumnRow>(COLUMNS, [relation], { signal });
-      for (const { nullable, alias, hidden, ...row } of rows) {
+      for (const { nullable, alias, hidden, ranked, ...row } of rows) {
         const column = {
           ...row,
           relation,
           isNullable: nullable === 1,
           isRowid: alias === 1,
           isGenerated: hidden > 1,
+          isFullText: ranked === 1,
         };
         const literals = checks?.get(foldCase(column.name));
         const union = literals && await literalTypes(db, column, literals, { integers, signal });

@@ -5,6 +5,7 @@ import type { Sql } from "../../../core/service/sql.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { HTTP_STATUS, toErrorBody } from "../../common/error_body.ts";
 import type { ClientMemory } from "../../server/sessions/client_memory.ts";
+import { remainingMs } from "../../server/sessions/timeout_setting.ts";
 import type { WritingCalls } from "../../server/sessions/writing_calls.ts";
 import { spliceFields } from "../../server/http/response_encoding.ts";
 import { DATABASE_DEFAULT, type Format, type LineRequest } from "./request.ts";
@@ -70,9 +71,10 @@ async function run(
     const level = commitCount === undefined ? "linearizable" : "index";
     return await node.query({ ...options, ...statement, sql, level, index: commitCount });
   };
-  const write = async (): Promise<Run> => {
+  const write = async (spentMs = 0): Promise<Run> => {
     const request = {
       ...options,
+      timeoutMs: remainingMs(timeoutMs, spentMs),
       kind: statements.length === 1 ? "execute" : "batch",
       statements,
       isDry,

@@ -69,6 +69,7 @@ export class Commands {
     const command = reader.u8();
     this.#session.transactions.hasCommitted = false;
     this.#session.transactions.endsInRequest = undefined;
+    this.#session.facts.knownTables.takeLoadMs();
     if (command === Command.query || command === Command.prepare || command === Command.execute) {
       const refreshed = this.#deps.compatibility.refresh(this.#session.transactions.database);
       if (refreshed instanceof Promise) await refreshed;

@@ -1,6 +1,7 @@
 import { type BufferLimits, byteBudget, orRaiseMemory } from "../../../core/base/resources/buffer_limits.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import { LIMITS } from "../../../core/base/limits.ts";
+import type { Clock } from "../../../core/base/ports.ts";
 import { SharedBudget } from "../../../core/base/resources/shared_budget.ts";
 import type { Intake } from "../../common/tcp/intake.ts";
 import { ExpectedRetries } from "./expected_retries.ts";
@@ -22,13 +23,14 @@ export class ClientMemory {
   /** The budget for SQL and values that connections retain between requests. See `Kept`. */
   readonly kept: SharedBudget;
   readonly responses: PendingResponses;
-  readonly calls = new WritingCalls();
+  readonly calls: WritingCalls;
   readonly expectedRetries: ExpectedRetries = new ExpectedRetries();
   /** Undefined if the clients are not on real sockets. */
   readonly intake: Intake | undefined;
 
   /** @param collect frees garbage. Decoding a request and passing it on leaves several times its size behind. */
-  constructor(limits: BufferLimits = LIMITS, collect?: () => void, intake?: Intake) {
+  constructor(limits: BufferLimits = LIMITS, collect?: () => void, intake?: Intake, clock?: Clock) {
+    this.calls = new WritingCalls(clock);
     this.intake = intake;
     this.unauthenticated = new SharedBudget(byteBudget(limits, "strangersBytesMax"));
     this.requests = new SharedBudget(byteBudget(limits, "requestBodiesBytesMax"), (bytes) => {

@@ -44,6 +44,18 @@ export class TimeoutSetting {
   };
 }
 
+/**
+ * Returns the part of a write's timeout that remains after the queries that prepared it.
+ * @throws NodeError timeout if none remains, so that the write does not start after its deadline
+ */
+export function remainingMs(timeoutMs: Milliseconds, spentMs: Milliseconds = 0): Milliseconds {
+  const leftMs = timeoutMs - Math.floor(spentMs);
+  if (leftMs > 0) return leftMs;
+  const message = `Write timed out after ${timeoutMs} ms, before it could start; nothing was changed; ` +
+    "try again, or raise the timeout";
+  throw new NodeError("timeout", message);
+}
+
 /** Makes a statement timeout name the setting that raises it. Other errors are returned unchanged. */
 export function withTimeoutAdvice<E>(error: E, setting: string): E | NodeError {
   if (!(error instanceof NodeError) || error.code !== "statement_timeout") return error;

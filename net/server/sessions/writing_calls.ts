@@ -1,5 +1,7 @@
 import { callText, parseCall } from "../../../core/sql_text/call_statement.ts";
 import { NodeError } from "../../../core/base/errors.ts";
+import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { Clock } from "../../../core/base/ports.ts";
 import { RecentMap } from "../../../core/base/collections/recent_map.ts";
 
 /** The maximum number of cached procedures. Each takes a few dozen bytes. */
@@ -18,18 +20,23 @@ const CALLS_MAX = 1_000;
 export class WritingCalls {
   /** For each procedure, the number of remaining calls that go directly to the writer. */
   readonly #known = new RecentMap<string, number>(KNOWN_MAX);
+  readonly #clock: Pick<Clock, "nowMs">;
+
+  constructor(clock: Pick<Clock, "nowMs"> = { nowMs: () => 0 }) {
+    this.#clock = clock;
+  }
 
   /**
    * Runs a call as a query or as a write, whichever the procedure requires.
    *
    * @param query runs the call as a query
-   * @param write runs the call as a write
+   * @param write runs the call as a write, and receives the part of the call's timeout that the query has used
    */
   run<Q, W>(
     database: string,
     sql: string,
     query: () => Q | Promise<Q>,
-    write: () => Promise<W>,
+    write: (spentMs: Milliseconds) => Promise<W>,
   ): Promise<Q | W> {
     const { module = "", procedure = "" } = parseCall(sql) ?? {};
     const name = `${database} ${callText(module, procedure)}`;
@@ -37,11 +44,16 @@ export class WritingCalls {
     // If the count has reached 0, this call is tried as a query. Reset the count first, so that concurrent
     // calls still go directly to the writer during the attempt.
     if (left !== undefined) this.#known.set(name, left > 0 ? left - 1 : CALLS_MAX);
-    if (left !== undefined && left > 0) return write();
+    if (left !== undefined && left > 0) return write(0);
     return this.#try(name, query, write);
   }
 
-  async #try<Q, W>(name: string, query: () => Q | Promise<Q>, write: () => Promise<W>): Promise<Q | W> {
+  async #try<Q, W>(
+    name: string,
+    query: () => Q | Promise<Q>,
+    write: (spentMs: Milliseconds) => Promise<W>,
+  ): Promise<Q | W> {
+    const startMs = this.#clock.nowMs();
     try {
       const response = await query();
       this.#known.delete(name);
@@ -49,7 +61,7 @@ export class WritingCalls {
     } catch (error) {
       if (!(error instanceof NodeError && error.code === "read_only")) throw error;
       this.#known.set(name, CALLS_MAX);
-      return await write();
+      return await write(this.#clock.nowMs() - startMs);
     }
   }
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { NodeError } from "../../../core/base/errors.ts";
+import { recordedSession } from "../../../tests/support/recorded_session.ts";
 import { WritingCalls } from "./writing_calls.ts";
 
 Deno.test("a writing procedure is tried as a query once per thousand calls, and a read-only one every time", async () => {
@@ -37,4 +38,19 @@ Deno.test("WritingCalls remembers each procedure of each database separately, un
   for (let i = 0; i < 1_000; i++) assert.equal(await run("main", "shop.buy"), "write");
   assert.deepEqual(await Promise.all([run("main", "shop.buy"), run("main", "shop.buy")]), ["query", "write"]);
   assert.equal(await run("main", "shop.buy"), "query");
+});
+
+Deno.test("the query that finds a procedure to be a write counts toward the call's timeout", async () => {
+  let nowMs = 0;
+  const { node, run } = recordedSession({ calls: new WritingCalls({ nowMs: () => nowMs }) });
+  const call = (sql: string, queryMs: number) => {
+    node.before(`query ${sql}`, () => {
+      nowMs += queryMs;
+      throw new NodeError("read_only", "it may write");
+    });
+    return run(sql);
+  };
+  await call("CALL shop.buy(?)", 10_000);
+  await assert.rejects(call("CALL shop.sell(?)", 30_000), { code: "timeout", mayHaveCommitted: false });
+  assert.deepEqual(node.writes.map(({ timeoutMs }) => timeoutMs), [20_000]);
 });

@@ -210,3 +210,18 @@ Deno.test("SKIP LOCKED and WAIT take the write lock even in a concurrent transac
     await a.run("ROLLBACK");
   }
 });
+
+Deno.test("the time to load a table's definition counts toward a write's timeout", async () => {
+  await using sessions = await MysqlSessions.start();
+  const a = sessions.connect();
+  await a.run("SET walraft_statement_timeout = 50");
+  const node = sessions.cluster.node(1);
+  sessions.faults.query = (request) => {
+    // Table lookups are timed with the real clock.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
+    return node.query(request);
+  };
+  await a.expect("INSERT INTO t VALUES (2, 20)", 1205);
+  await a.run("SET walraft_statement_timeout = 30000");
+  await a.expect("SELECT count(*) FROM t", "1");
+});

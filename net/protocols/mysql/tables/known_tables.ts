@@ -43,6 +43,7 @@ export class KnownTables {
   readonly #loaded = new Map<string, TableFacts>();
   readonly #isTemporary: (database: string, table: string) => boolean;
   #version = 0;
+  #loadMs = 0;
   #needsCurrent = false;
   /** The state for which `#version` stands. */
   readonly #versioned = { database: "", index: null as LogIndex | null, changes: 0, untilMs: Infinity };
@@ -98,12 +99,21 @@ export class KnownTables {
     return catching(translate, async (error) => {
       if (!(error instanceof TableNeeded)) throw error;
       try {
+        const startMs = performance.now();
         await this.#loadInTurn(error);
+        this.#loadMs += performance.now() - startMs;
         return await this.withTables(translate);
       } finally {
         this.#loaded.clear();
       }
     });
+  }
+
+  /** Returns the time spent loading definitions since the last call. It counts toward the statement's timeout. */
+  takeLoadMs(): number {
+    const loadMs = this.#loadMs;
+    this.#loadMs = 0;
+    return loadMs;
   }
 
   /** Like `withTables`, but a node without a copy reads each definition again, because it cannot see a change. */

@@ -2,6 +2,7 @@ import { callText, parseCall } from "../../../../core/sql_text/call_statement.ts
 import { NodeError } from "../../../../core/base/errors.ts";
 import { mayCall } from "../../../common/principal.ts";
 import { CallQuery, toLevel } from "../../api/schemas.ts";
+import { remainingMs } from "../../sessions/timeout_setting.ts";
 import type { Exchange } from "../exchange.ts";
 import type { HttpResponse } from "../http_message.ts";
 import { acceptsEvents } from "../response_encoding.ts";
@@ -48,7 +49,7 @@ export async function call(exchange: Exchange): Promise<HttpResponse> {
     database,
     sql,
     query,
-    () => write(exchange, asWrite),
+    (spentMs) => write(exchange, { ...asWrite, timeoutMs: remainingMs(timeoutMs, spentMs) }),
   );
 }
 

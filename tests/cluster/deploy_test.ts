@@ -31,7 +31,7 @@ Deno.test("modules are deployed to a running node", async (test) => {
     assert.equal(
       first.out,
       "customer-1: deployed orders with buy, stock, and applied 1 migration\n" +
-        "databases: 1 changed, 0 unchanged, 1 failed\n",
+        "databases: 1 changed, 0 unchanged, 1 failed (customer-2)\n",
     );
     await client.database("customer-2").execute("DROP TABLE item");
     assert.match((await deploy()).out, /^customer-2: .*\ndatabases: 1 changed, 1 unchanged, 0 failed\n$/);

@@ -1,3 +1,4 @@
+import { isFromOtherLog } from "../../../core/base/history/index_range.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { timeText } from "../../../core/base/text/time_text.ts";
 import { formatDuration } from "../../options/amount.ts";
@@ -67,7 +68,8 @@ export function formatStatus(
       String(member.weight),
       String(member.failureDomain),
       text(member.matchIndex),
-      text(member.lag),
+      // A restore skips indexes, so the distance from an index before it is not a number of entries.
+      isFromOtherLog(cluster.tip, member.matchIndex ?? cluster.tip) ? "unknown" : text(member.lag),
       member.lastContactMs === undefined ? "-" : `${Math.round(member.lastContactMs)} ms`,
     ]),
     [true, ...hasNames ? [false] : [], false, false, false, true, true, true, true, true],

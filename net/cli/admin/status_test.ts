@@ -10,6 +10,7 @@ import {
 import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { type ClusterInfo, type DatabaseInfo, isWalraftError } from "../../client/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
+import { statusFrom } from "../../../tests/support/cluster_overviews.ts";
 import { formatStatus, runStatus } from "./run_status.ts";
 
 const options = (url: string, timeoutMs = 5_000) => ({ urls: [url], token: undefined, timeoutMs });
@@ -203,4 +204,12 @@ Deno.test("status --check fails for a node's own problems, but only warns before
     );
     assert.match(context.output.out + context.output.err, expected);
   }
+});
+
+Deno.test("formatStatus() shows no lag across the indexes that a restore skipped", () => {
+  const tip = 6_381_012_725_676;
+  const { members: [leader, follower], ...cluster } = statusFrom(1, { leader: 1, size: 2, tip });
+  const members = [{ ...leader!, lag: 0 }, { ...follower!, matchIndex: 0, lag: tip }];
+  const text = formatStatus({ ...cluster, members }, [], undefined);
+  assert.match(text, /^ *1 .* 6381012725676 +0 +0 ms\n *2 .* 0 +unknown +0 ms$/m);
 });

@@ -24,7 +24,7 @@ export const BRANCH = clientCommand({
 so it repeats none of the original's timers and jobs until you run walraft resume.`,
   timeout: { ...UPLOAD, help: "time limit for the whole copy" },
   read: (given, reader) => ({ ...given, ...readState({ ...given, level: "linearizable" }, reader) }),
-  async run({ database, branch, asOf, timeoutMs }, { client, output, signal }) {
+  async run({ database, branch, asOf, timeoutMs }, { client, output, signal, urlsFile }) {
     const options = { timeoutMs, signal, ...(asOf === undefined ? {} : { asOf }) };
     const { index, pages, shows, damagedFiles } = await client.database(database).branch(
       branch,
@@ -35,7 +35,7 @@ so it repeats none of the original's timers and jobs until you run walraft resum
       : ` with its last change at ${shows.time?.toISOString() ?? `index ${shows.index}`}`;
     output.stdout(`${branch}: a branch of ${database}${state}; ${pages} pages, index ${index}\n`);
     noteCorruptFiles(damagedFiles, output);
-    notePaused(branch, { client, output });
+    notePaused(branch, { client, output, urlsFile });
     return EXIT.ok;
   },
 });

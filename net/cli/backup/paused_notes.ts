@@ -1,13 +1,16 @@
 /** The messages of the commands that pause a database, or that bring back a state whose timers are due. */
 import { dueTimers } from "../../client/jobs/due_timers.ts";
 import { describeError } from "../terminal/describe_error.ts";
-import type { ClientContext } from "../connection/client_command.ts";
+import { type ClientContext, clusterOption } from "../connection/client_command.ts";
 import { visible } from "../../common/visible_text.ts";
 
-export function notePaused(name: string, { client, output }: Pick<ClientContext, "client" | "output">): void {
+export function notePaused(
+  name: string,
+  { client, output, urlsFile }: Pick<ClientContext, "client" | "output" | "urlsFile">,
+): void {
   output.stderr(
     `Note: ${name} is paused, so it runs no timers, and neither patterns nor sign-in claims select it.\n` +
-      `  To resume: walraft resume ${name} --url ${client.nodes.urls.join()}\n`,
+      `  To resume: walraft resume ${name} ${clusterOption({ urls: client.nodes.urls, urlsFile })}\n`,
   );
 }
 

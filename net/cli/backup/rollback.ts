@@ -1,6 +1,6 @@
 import { type AsOf, isWalraftError, type RollbackResult, type RollbackTarget } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
-import { clientCommand, type ClientContext, UPLOAD } from "../connection/client_command.ts";
+import { clientCommand, type ClientContext, clusterOption, UPLOAD } from "../connection/client_command.ts";
 import { DATABASE_ARGUMENT } from "../positional_arguments.ts";
 import { TIME_EXAMPLE } from "../options/point_in_time.ts";
 import { UsageError } from "../../common/usage_error.ts";
@@ -75,6 +75,7 @@ a time. If the time is only in the archive, each gets its own last archived stat
   },
   async run({ steps: given, keepAs, paused, urls, timeoutMs }, context) {
     const { client, output, signal } = context;
+    const cluster = clusterOption({ urls, urlsFile: context.urlsFile });
     const isJoint = given.length > 1;
     const steps = isJoint ? await prepareJointly(given, context) : given;
     const options = { paused, timeoutMs, signal, ...(keepAs === undefined ? {} : { keepAs }) };
@@ -92,7 +93,7 @@ a time. If the time is only in the archive, each gets its own last archived stat
       for (const { name, target } of steps) {
         const result = await client.database(name).rollback({ ...target, ...options });
         undo.push({ name, target: { to: result.keptAs } });
-        print(explain({ name, target }, urls.join(), result, isJoint));
+        print(explain({ name, target }, cluster, result, isJoint));
         noteCorruptFiles(result.damagedFiles, output);
         const isPaused = paused || result.paused === true;
         if (isPaused) notePaused(name, context);
@@ -104,10 +105,10 @@ a time. If the time is only in the archive, each gets its own last archived stat
       }
     } finally {
       if (isJoint && undo.length > 0) {
-        print(`To undo all of this: ${commandFor(undo, urls.join())}\n`);
+        print(`To undo all of this: ${commandFor(undo, cluster)}\n`);
       }
       if (undo.length > 0 && undo.length < steps.length) {
-        const rest = commandFor(steps.slice(undo.length), urls.join());
+        const rest = commandFor(steps.slice(undo.length), cluster);
         output.stderr(`Not all databases were rolled back. Fix the error below, and then run: ${rest}\n`);
       }
     }
@@ -178,19 +179,19 @@ function archiveWarning(name: string): string {
     "older than its other databases, rows can refer to missing files\n";
 }
 
-/** @param urls included in the command, because the default URL may belong to another cluster */
-function commandFor([first, ...others]: readonly Step[], urls: string): string {
+/** @param cluster see `clusterOption` */
+function commandFor([first, ...others]: readonly Step[], cluster: string): string {
   const { asOf, to } = first!.target;
   const time = asOf === undefined || typeof asOf === "number" ? asOf : new Date(asOf).toISOString();
   return [
     `walraft rollback ${first!.name}`,
     ...others.map(({ name, target }) => `--with ${name}${target.to === undefined ? "" : `=${target.to}`}`),
     to === undefined ? `--as-of ${time}` : `--to ${to}`,
-    `--url ${urls}`,
+    cluster,
   ].join(" ");
 }
 
-function explain({ name, target }: Step, urls: string, result: RollbackResult, isJoint: boolean): string {
+function explain({ name, target }: Step, cluster: string, result: RollbackResult, isJoint: boolean): string {
   const { keptAs, shows } = result;
   // Each rollback has its own log entry, whereas the databases of one command share the index that they return to.
   const isShared = isJoint && shows?.source === "log" && typeof target.asOf === "number";
@@ -200,10 +201,10 @@ function explain({ name, target }: Step, urls: string, result: RollbackResult, i
     : `as it was after the change at ${
       shows.time?.toISOString() ?? `index ${shows.index}`
     } (from the ${shows.source}; index ${index})`;
-  const undo = isJoint ? "" : `  To undo:    ${commandFor([{ name, target: { to: keptAs } }], urls)}\n`;
+  const undo = isJoint ? "" : `  To undo:    ${commandFor([{ name, target: { to: keptAs } }], cluster)}\n`;
   return `Rolled back: ${name} is ${state}.
 The previous state of ${name} is kept as the database ${keptAs}.
-  To compare: walraft diff ${name} ${keptAs} --url ${urls}
-${undo}  To discard: walraft drop ${keptAs} --url ${urls}
+  To compare: walraft diff ${name} ${keptAs} ${cluster}
+${undo}  To discard: walraft drop ${keptAs} ${cluster}
 `;
 }

@@ -5,7 +5,7 @@ import { SqliteNode } from "../../../tests/support/sqlite_node.ts";
 import { runCommandLine } from "../command_line.ts";
 
 /** Runs a command against a node that accepts every request. */
-async function run(command: string, line: string) {
+async function run(command: string, line: string, usesConfig = false) {
   await using node = new SqliteNode();
   const asked: unknown[] = [];
   const whole = node.script;
@@ -24,8 +24,9 @@ async function run(command: string, line: string) {
       ...request.json?.to === "paused" && { paused: true },
     });
   };
-  const context = capturedContext({});
-  const code = await runCommandLine([command, "--url", node.url, ...line.split(" ")], context);
+  const context = { ...capturedContext({}), readFile: () => JSON.stringify({ url: node.url }) };
+  const cluster = usesConfig ? ["--config", "my cluster.json"] : ["--url", node.url];
+  const code = await runCommandLine([command, ...cluster, ...line.split(" ")], context);
   const { out, err } = context.output;
   return { code, asked, out: out.replaceAll(node.url, "URL"), ...err.includes("is paused") && { err } };
 }
@@ -73,4 +74,10 @@ Deno.test("rollback says that the database is still paused, and how to resume it
     (await run("rollback", "shop --to paused")).err!,
     /shop is paused.*\n.*walraft resume shop --url/,
   );
+});
+
+Deno.test("suggested commands name the config file instead of its URLs", async () => {
+  const { out, err } = await run("rollback", "shop --to paused", true);
+  assert.equal(`${out}${err}`.match(/ --config 'my cluster\.json'$/gm)?.length, 4);
+  assert.doesNotMatch(`${out}${err}`, /--url/);
 });

@@ -8,7 +8,7 @@ import { scriptOf } from "../../client/undo/steps.ts";
 import type { UndoChoices } from "../../client/undo/undo_choices.ts";
 import { visible } from "../../common/visible_text.ts";
 import { EXIT } from "../command.ts";
-import type { ClientContext } from "../connection/client_command.ts";
+import { type ClientContext, clusterOption } from "../connection/client_command.ts";
 import { alignTable } from "../terminal/table_format.ts";
 import { noteDueTimers } from "./paused_notes.ts";
 
@@ -23,10 +23,11 @@ export interface UndoOptions extends UndoChoices {
   readonly sql: boolean;
   readonly timeoutMs: number;
   readonly urls: readonly string[];
+  readonly urlsFile?: string;
 }
 
 export async function runUndoCommand(options: UndoOptions, context: ClientContext): Promise<number> {
-  const { index, search, tables, timeoutMs, urls } = options;
+  const { index, search, tables, timeoutMs } = options;
   const database = context.client.database(options.database);
   try {
     if (index === undefined) await list(database, { ...search, tables }, timeoutMs, context);
@@ -36,7 +37,7 @@ export async function runUndoCommand(options: UndoOptions, context: ClientContex
     if (!(error instanceof UndoRefused)) throw error;
     const failure = index === undefined ? "Cannot list the changes" : `Cannot undo ${index}`;
     const advice = error.remedies.map((remedy) =>
-      `\n  ${adviceFor(remedy, database.name, Number(index), urls)}`
+      `\n  ${adviceFor(remedy, database.name, Number(index), clusterOption(options))}`
     );
     throw new Error(`${failure}: ${visible(error.message)}. Nothing was changed.${advice.join("")}`);
   }
@@ -98,7 +99,7 @@ async function undo(
       const [place, revert] = result.index === undefined
         ? ["", `find the undo's index with walraft undo ${name}`]
         : [` at index ${result.index}`, `run walraft undo ${name} ${result.index}${repeated(options)}`];
-      output.stdout(`Undid ${index}${place}. To revert, ${revert} --url ${options.urls.join()}\n`);
+      output.stdout(`Undid ${index}${place}. To revert, ${revert} ${clusterOption(options)}\n`);
     }
     for (const rows of result.skipped) {
       output.stdout(`Skipped, because they changed since: ${visible(rows)}\n`);
@@ -123,7 +124,7 @@ function word(name: string): string {
   return /^[\w.]+$/.test(name) ? name : `'${visible(name).replaceAll("'", "'\\''")}'`;
 }
 
-function adviceFor(remedy: Remedy, database: string, index: number, urls: readonly string[]): string {
+function adviceFor(remedy: Remedy, database: string, index: number, cluster: string): string {
   switch (remedy.option) {
     case "wholeEntry":
       return "To undo all of them, pass --whole-entry. Without --yes, that shows the row counts.";
@@ -138,7 +139,6 @@ function adviceFor(remedy: Remedy, database: string, index: number, urls: readon
     case "rollback":
       return `To undo it together with all later writes, run walraft rollback ${database} --as-of ${
         index - 1
-      } ` +
-        `--url ${urls.join()}`;
+      } ${cluster}`;
   }
 }

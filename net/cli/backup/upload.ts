@@ -12,6 +12,7 @@ import { checkNoLeftovers } from "./leftovers.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { Source } from "./source.ts";
 import { checkSqliteHeader, isInWalMode } from "./sqlite_file.ts";
+import type { ClientContext } from "../connection/client_command.ts";
 import { notePaused } from "./paused_notes.ts";
 import { explainUnknownOutcome } from "./unknown_outcome.ts";
 import { withTokenWarning } from "./restored_tokens.ts";
@@ -142,7 +143,7 @@ export async function upload(
   database: string,
   source: Source,
   { ifUnchangedSince, ...options }: UploadOptions,
-  { output, signal }: CommandContext,
+  { output, signal, urlsFile }: Omit<ClientContext, "client">,
 ): Promise<Uploaded> {
   using bar = new ProgressBar(output, "sending", source.bytes);
   let sent = 0;
@@ -174,7 +175,7 @@ export async function upload(
       restore,
     );
     printWarnings(database, warnings, output);
-    if (paused) notePaused(database, { client, output });
+    if (paused) notePaused(database, { client, output, urlsFile });
     return { index, summary: `${pages} pages, ${formatBytes(sent)}, index ${index}` };
   } catch (error) {
     const isSent = source.bytes === undefined || sent >= source.bytes;

@@ -20,6 +20,7 @@ import type { OptionSpec } from "../../options/option_spec.ts";
 import { CONFIG, TOKEN } from "../../options/shared_options.ts";
 import type { TokenFile } from "../../common/token_file.ts";
 import { trustingFetch } from "../../common/fetch/trusting_fetch.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import type { Output } from "../terminal/output.ts";
 import { untilFirstResponse } from "./first_response.ts";
@@ -35,10 +36,21 @@ export interface ConnectionOptions {
   readonly timeoutMs: number;
   /** Whether the user chose the timeout. A default can be too long to wait for a mistyped host name. */
   readonly hasOwnTimeout?: boolean;
+  /** The config file, if the URLs come from it. */
+  readonly urlsFile?: string;
 }
 
 export interface ClientContext extends CommandContext {
   readonly client: Client;
+  /** See `ConnectionOptions`. */
+  readonly urlsFile?: string | undefined;
+}
+
+/** Returns the option that directs a suggested command to this cluster. The default URL may belong to another one. */
+export function clusterOption(
+  { urls, urlsFile }: Pick<ConnectionOptions, "urls"> & Pick<ClientContext, "urlsFile">,
+): string {
+  return urlsFile === undefined ? `--url ${urls.join()}` : `--config ${shellQuote(urlsFile)}`;
 }
 
 type TimeoutSpec = { readonly defaultMs: number } & Pick<OptionSpec, "help" | "defaultText">;
@@ -100,11 +112,13 @@ export function clientCommand<
     read: (reader) => {
       const { url, timeoutMs } = reader.valuesOf(connection);
       const [urls, tokens, authority] = [readUrls(url), reader.tokens(), readCaCertificate(reader)];
-      return { ...readGiven(definition, reader), urls, ...tokens, authority, timeoutMs };
+      const file = reader.source("url") === "file" && { urlsFile: reader.required("config") };
+      return { ...readGiven(definition, reader), urls, ...tokens, authority, timeoutMs, ...file };
     },
     run: (given, context) => {
       const options = { ...given, hasOwnTimeout: given.timeoutMs !== timeout.defaultMs };
-      return definition.run(options, { ...context, client: openClient(options, context.output) });
+      const client = openClient(options, context.output);
+      return definition.run(options, { ...context, client, urlsFile: options.urlsFile });
     },
   };
 }

@@ -1,7 +1,7 @@
 import type { Client, SqlStatement } from "../../client/mod.ts";
 import { importIntoNew, type ImportResult } from "../../tabular/import_rows.ts";
 import { type CommandContext, EXIT } from "../command.ts";
-import type { ClientContext, ConnectionOptions } from "../connection/client_command.ts";
+import { type ClientContext, clusterOption, type ConnectionOptions } from "../connection/client_command.ts";
 import type { LoadOptions as OwnOptions } from "./load.ts";
 import { type Keeping, replaceDatabase } from "../backup/kept_copy.ts";
 import { stateOfFile } from "../backup/state_marker.ts";
@@ -123,8 +123,9 @@ function checkIsScript({ name, header }: Source): void {
   if (problem !== undefined) throw new Error(`Cannot load ${name}: ${problem}`);
 }
 
-function wouldReplace({ urls, database, file }: LoadOptions, { name }: Source, bytes: number): Error {
-  const command = `walraft load --url ${urls.join(",")} ${database}`;
+function wouldReplace(options: LoadOptions, { name }: Source, bytes: number): Error {
+  const { database, file } = options;
+  const command = `walraft load ${clusterOption(options)} ${database}`;
   return new Error(
     `Cannot load ${name}: ${database} already has tables (${formatBytes(bytes)}). To replace the database: ` +
       `${command} ${shellQuote(file)} --replace. To add to it: sqlite3 FILE .dump | ${command} -`,

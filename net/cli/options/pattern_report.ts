@@ -14,3 +14,13 @@ export function describePatterns({ paused, unmatched }: PatternReport, databases
     ...unmatched.map(describeUnmatched),
   ].join("");
 }
+
+/** A summary names at most this many failed databases. Each also has a line with its error. */
+const FAILED_NAMED_MAX = 10;
+
+/** Returns the part of a summary such as `2 failed (acme, globex)`. */
+export function describeFailed(names: readonly string[]): string {
+  if (names.length === 0) return "0 failed";
+  const named = names.toSorted().slice(0, FAILED_NAMED_MAX).join(", ");
+  return `${names.length} failed (${named}${names.length > FAILED_NAMED_MAX ? ", …" : ""})`;
+}

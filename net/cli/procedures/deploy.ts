@@ -2,7 +2,7 @@ import { type DatabaseOutcome, eachDatabase } from "../../client/each_database.t
 import type { PatternReport } from "../../client/mod.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand } from "../connection/client_command.ts";
-import { describePatterns } from "../options/pattern_report.ts";
+import { describeFailed, describePatterns } from "../options/pattern_report.ts";
 import { UsageError } from "../../common/usage_error.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { deploying } from "./call_modules.ts";
@@ -80,6 +80,7 @@ Static SQL that does not prepare against the schema of the first deployed databa
       if (!isNamed) await client.describeDatabase(database, { signal });
       return await send(client.database(database));
     };
+    const failures: string[] = [];
     let sample: string | undefined;
     const notify = ({ database, result, error }: DatabaseOutcome<Deployed>, left: number): void => {
       counts.left = left;
@@ -88,7 +89,9 @@ Static SQL that does not prepare against the schema of the first deployed databa
       if (result?.changed || (result && isOne)) {
         output.stdout(`${database}: ${describeDeployed(name, result)}\n`);
       }
-      if (error !== undefined) output.stderr(`${database}: ${describeError(error)}\n`);
+      if (error === undefined) return;
+      failures.push(database);
+      output.stderr(`${database}: ${describeError(error)}\n`);
     };
     const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report, databases));
     try {
@@ -107,7 +110,7 @@ Static SQL that does not prepare against the schema of the first deployed databa
     const { changed, same, failed, left } = counts;
     const rest = left === 0 ? "" : `, ${left} not tried`;
     if (!isOne) {
-      output.stdout(`databases: ${changed} changed, ${same} unchanged, ${failed} failed${rest}\n`);
+      output.stdout(`databases: ${changed} changed, ${same} unchanged, ${describeFailed(failures)}${rest}\n`);
     }
     return failed === 0 ? EXIT.ok : EXIT.failure;
   },

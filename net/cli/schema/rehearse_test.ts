@@ -1,4 +1,5 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
 import { LIMITS } from "../../../core/base/limits.ts";
 import { ClientFleet } from "../../../tests/support/client_fleet.ts";
 import { migrationScene, withMigrations } from "../../../tests/support/migration_scene.ts";
@@ -26,17 +27,34 @@ Deno.test("migrate --status and --dry-run report each database, and write nothin
     equal(
       out,
       "new: not rehearsed: the database does not exist yet\norg-a: would apply 3 migrations\n" +
-        "databases: 1 would change, 1 unchanged, 1 not rehearsed, 1 failed\n",
+        "databases: 1 would change, 1 unchanged, 1 not rehearsed, 1 failed (org-b)\n",
     );
     match(err, /^org-b: 3\.sql: Statement 2 of 2: .*CHECK constraint failed/);
     equal((await runUnchanged({ status: true, databases: ["org-c"] })).code, 0);
     equal((await runUnchanged({ status: true, databases: ["typo-*"] })).code, 1);
+    const mistyped = await runUnchanged({ status: true, databases: ["org-c", "typo-*"] });
+    deepEqual([mistyped.code, mistyped.out.split("; ")[1]], [0, "none matches typo-*\n"]);
     write({ "1.sql": "CREATE TABLE t (b)" });
     match((await runUnchanged({ status: true })).out, /org-c: 1 edited: 1\.sql\n/);
     match((await runUnchanged({ dryRun: true })).err, /org-c: 1\.sql: .*different SQL/);
     await rejects(client.database("org-a").migrate([], { dryRun: true } as never), {
       code: "invalid_argument",
     });
+  }));
+
+Deno.test("migrate prints the databases in order, although a later one finishes first", () =>
+  withMigrations(async ({ client, write, run }) => {
+    write({ "1.sql": "CREATE TABLE t (a)" });
+    await run({ databases: ["org-a", "org-b"] });
+    write({ "2.sql": "CREATE TABLE u (a)" });
+    const blocker = await client.database("org-a").begin();
+    await blocker.execute("INSERT INTO t VALUES (1)");
+    const migrating = run({ concurrency: 2 });
+    while (!await client.database("org-b").first("SELECT 1 FROM sqlite_schema WHERE name = 'u'")) {
+      await setImmediate();
+    }
+    await blocker.commit();
+    match((await migrating).out, /^org-a: applied 1 migration\norg-b: applied 1 migration\n/);
   }));
 
 const SCHEMA = [

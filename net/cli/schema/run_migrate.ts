@@ -3,7 +3,7 @@ import { type Database, isWalraftError, type PatternReport } from "../../client/
 import { UsageError } from "../../common/usage_error.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext } from "../connection/client_command.ts";
-import { describePatterns } from "../options/pattern_report.ts";
+import { describeFailed, describePatterns } from "../options/pattern_report.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import { StatementProgress } from "../terminal/statement_progress.ts";
@@ -16,6 +16,7 @@ import {
   type PlanOptions,
 } from "./migration_plan.ts";
 import { readStatus } from "./migration_status.ts";
+import { OrderedReports } from "./ordered_reports.ts";
 import { rehearse } from "./rehearse.ts";
 
 export interface MigrateRequest {
@@ -45,10 +46,21 @@ interface Action {
 
 type Report = (category: string, text: string) => void;
 
+interface Totals {
+  /** The number of databases in each of the action's categories. */
+  readonly counts: ReadonlyMap<string, number>;
+  readonly failed: string[];
+  /** The patterns that selected no database. */
+  unmatched: readonly string[];
+  started: number;
+  done: number;
+  left: number;
+}
+
 /** A status line names at most this many files of each kind. */
 const NAMED_MAX = 3;
 
-/** Prints each database's result as soon as it is known. */
+/** Prints each database's result as soon as it and all earlier ones are known, so that their order is stable. */
 export async function runMigrate(
   request: MigrateRequest,
   { client, output, signal }: ClientContext,
@@ -70,10 +82,12 @@ export async function runMigrate(
     notes.add(note);
   };
   const reports = new Map<string, Parameters<Report>>();
-  const counts = new Map([...action.categories, "failed"].map((category) => [category, 0]));
-  const total = { started: 0, done: 0, left: 0 };
+  const ordered = new OrderedReports();
+  const counts = new Map(action.categories.map((category) => [category, 0]));
+  const total: Totals = { counts, failed: [], unmatched: [], started: 0, done: 0, left: 0 };
   const work = async (database: string, isNamed: boolean): Promise<void> => {
     total.started++;
+    ordered.start(database);
     const db = client.database(database);
     const options = {
       call: { signal, ...timeoutMs !== undefined && { timeoutMs } },
@@ -89,27 +103,47 @@ export async function runMigrate(
   const onOutcome = ({ database, error }: DatabaseOutcome<void>, left: number): void => {
     const [reported, text] = reports.get(database) ?? [action.idle];
     reports.delete(database);
-    const category = error === undefined ? reported : "failed";
-    counts.set(category, counts.get(category)! + 1);
-    if (text !== undefined) print("stdout", `${database}: ${text}`);
-    if (error !== undefined) print("stderr", `${database}: ${describeError(error)}${hintFor(error)}`);
+    if (error === undefined) counts.set(reported, counts.get(reported)! + 1);
+    else total.failed.push(database);
+    ordered.finish(database, () => {
+      if (text !== undefined) print("stdout", `${database}: ${text}`);
+      if (error !== undefined) print("stderr", `${database}: ${describeError(error)}${hintFor(error)}`);
+    });
     total.left = left;
     if (++total.done < total.started + left) bar.update(total.done, total.started + left);
   };
-  const onPatterns = (report: PatternReport): void => output.stderr(describePatterns(report, databases));
+  const onPatterns = (report: PatternReport): void => {
+    total.unmatched = report.unmatched;
+    output.stderr(describePatterns(report, databases));
+  };
   try {
     await eachDatabase(client, databases, "migrate", { concurrency, signal, onPatterns }, work, onOutcome);
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof AggregateError)) throw error;
+  } finally {
+    // A database that was dropped meanwhile has no result.
+    ordered.flush();
   }
   bar.end();
-  const failed = counts.get("failed")!;
-  if (failed > 0 && total.left > 0) counts.set("not tried", total.left);
-  print("stdout", `databases: ${[...counts].map(([category, count]) => `${count} ${category}`).join(", ")}`);
-  if (failed > 0) return EXIT.failure;
+  print("stdout", summaryOf(action, total));
+  return exitCodeOf(action, total);
+}
+
+function summaryOf({ remaining }: Action, { counts, failed, unmatched, left }: Totals): string {
+  const parts = [...[...counts].map(([category, count]) => `${count} ${category}`), describeFailed(failed)];
+  if (failed.length > 0 && left > 0) parts.push(`${left} not tried`);
+  // A check repeats the note that it printed before the first database, which has scrolled away by now.
+  const note = remaining !== undefined && unmatched.length > 0
+    ? `; none matches ${unmatched.join(" or ")}`
+    : "";
+  return `databases: ${parts.join(", ")}${note}`;
+}
+
+function exitCodeOf(action: Action, { counts, failed, done }: Totals): number {
+  if (failed.length > 0) return EXIT.failure;
   // A mistyped pattern must not pass for a check.
-  if (action.remaining !== undefined && total.done === 0) return EXIT.failure;
+  if (action.remaining !== undefined && done === 0) return EXIT.failure;
   return action.remaining !== undefined && counts.get(action.remaining)! > 0 ? EXIT.pending : EXIT.ok;
 }
 

@@ -3,7 +3,7 @@ import type { QueryAllOptions, SqlRowArray } from "../../client/mod.ts";
 import { EXACT_ROWS } from "../../client/scripts/script_requests.ts";
 import { EXIT } from "../command.ts";
 import type { ClientContext } from "../connection/client_command.ts";
-import { describePatterns } from "../options/pattern_report.ts";
+import { describeFailed, describePatterns } from "../options/pattern_report.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ProgressBar } from "../terminal/progress_bar.ts";
 import type { OutputMode } from "./output_modes.ts";
@@ -27,6 +27,7 @@ export async function queryDatabases(
     output.stdout(text);
   });
   const counts = { read: 0, failed: 0, left: 0 };
+  const failures: string[] = [];
   const indexes = new Set<number>();
   const options: QueryAllOptions = {
     ...EXACT_ROWS,
@@ -37,6 +38,7 @@ export async function queryDatabases(
       counts[error === undefined ? "read" : "failed"]++;
       counts.left = left;
       if (error !== undefined) {
+        failures.push(database);
         bar.end();
         output.stderr(`${database}: ${describeError(error)}\n`);
       }
@@ -62,7 +64,7 @@ export async function queryDatabases(
   const { read, failed, left } = counts;
   const at = indexes.size === 1 ? ` at index ${[...indexes][0]}` : "";
   const rest = failed === 0 || left === 0 ? "" : `, ${left} not tried`;
-  output.stderr(`databases: ${read} read${at}, ${failed} failed${rest}\n`);
+  output.stderr(`databases: ${read} read${at}, ${describeFailed(failures)}${rest}\n`);
   return failed === 0 ? EXIT.ok : EXIT.failure;
 }
 

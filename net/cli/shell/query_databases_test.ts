@@ -27,7 +27,7 @@ Deno.test("shell --databases prints one result, and names the databases that fai
   const { code, out, err } = await query(node, "SELECT count(*) AS n FROM t");
   equal(code, 1);
   match(out, /^database +n\n[^a-z]*org-a +1\norg-b +2\n$/);
-  match(err, /^org-c: .*no such table.*\ndatabases: 2 read( at index \d+)?, 1 failed\n$/);
+  match(err, /^org-c: .*no such table.*\ndatabases: 2 read( at index \d+)?, 1 failed \(org-c\)\n$/);
 });
 
 Deno.test("shell --databases rejects ambiguous input, and ignores WALRAFT_DATABASES", async () => {

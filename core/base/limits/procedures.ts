@@ -2,7 +2,10 @@ import { KIB, MIB } from "./units.ts";
 
 /** Limits on procedures, jobs, the cache, live queries and timers. */
 export const PROCEDURE_LIMITS = {
-  /** Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its database while it runs. */
+  /**
+   * Maximum time that a procedure can compute, excluding its SQL statements. It blocks other writes to its database while
+   * it runs. A single JavaScript built-in cannot be interrupted, so only the request's timeout ends it.
+   */
   procedureMsMax: 1_000,
   /** Maximum memory for one module in one database. A statement's result counts three times: as bytes, as text and as objects. */
   procedureMemoryBytesMax: 64 * MIB,

@@ -110,8 +110,10 @@ Deno.test("client parameters reach the node with their value and storage class",
   await fc.assert(
     fc.property(fc.oneof(fc.constant(null), fc.boolean(), int64, real, boxed, text, blob), (value) => {
       const bound = bindThroughJson(JSON.stringify(encodeParameter(value, "p")));
-      assert.deepEqual(storageOf(bound), storageOf(value));
+      // A plain negative zero is the integer 0.
+      assert.deepEqual(storageOf(bound), storageOf(value === 0 ? 0 : value));
     }),
+    { seed: 1, examples: [[-0], [{ real: -0 }]] },
   );
 });
 

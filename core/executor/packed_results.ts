@@ -1,4 +1,5 @@
 import type { ErrorRecord } from "../base/errors.ts";
+import { hexDigestOf } from "../codec/page_digest.ts";
 import type { Outcome } from "./messages.ts";
 import type { EncodedFields, ResultFormat, StatementOutcome } from "../sql/values.ts";
 
@@ -77,9 +78,14 @@ export function unpackResponses({ heads, bytes, footprints }: PackedResults): Ou
   return outcomes;
 }
 
-/** Describes the size, counts and rowid of a single response, or its error code, for comparison. */
-export function summarize({ heads }: PackedResults): string {
-  return errorIn({ heads })?.code ?? heads.join();
+/** Copying a result of this size is faster than hashing it. */
+const UNHASHED_BYTES_MAX = 512;
+
+/** Describes the size, counts, rowid and bytes of a single response, or its error code, for comparison. */
+export function summarize({ heads, bytes }: PackedResults): string {
+  const error = errorIn({ heads });
+  if (error !== undefined) return error.code;
+  return `${heads.join()},${bytes.length > UNHASHED_BYTES_MAX ? hexDigestOf(bytes) : bytes.toBase64()}`;
 }
 
 /** Returns the error of the first response, if it failed. */

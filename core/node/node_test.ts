@@ -1,4 +1,5 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { inExecutor } from "../../tests/support/inline_engine.ts";
 import { DatabaseSync } from "node:sqlite";
 import { assertDefined } from "../base/assert.ts";
 import { NodeError } from "../base/errors.ts";
@@ -314,7 +315,7 @@ Deno.test("Node.stop() fails pending requests without waiting for them, and leav
   const codes: Promise<string>[] = [
     node.restore("main", chunksOf(makeFile(10)), 10_000),
     cluster.write(1, insert("a"), { timeoutMs: 60_000 }),
-    cluster.rows(1, COUNT, { timeoutMs: 60_000 }),
+    cluster.rows(1, inExecutor(COUNT), { timeoutMs: 60_000 }),
   ].map((asked) => (asked as Promise<unknown>).then(() => "done", (error) => String(error.code)));
   await cluster.advance(50);
   const stopped = [node.stop(), node.stop()];
@@ -430,7 +431,7 @@ Deno.test("requests handle zero, fractional and huge time limits", async () => {
   await withCluster(1, async (cluster) => {
     await cluster.finish(cluster.write(1, TABLE, { timeoutMs: 1e12 }));
     deepStrictEqual(await cluster.rows(1, COUNT, { timeoutMs: 1e12 }), []);
-    await rejects(cluster.rows(1, COUNT, { timeoutMs: 0 }));
+    await rejects(cluster.rows(1, inExecutor(COUNT), { timeoutMs: 0 }));
     await rejects(cluster.finish(cluster.write(1, insert("a"), { timeoutMs: 0 })), { code: "timeout" });
     await cluster.finish(cluster.write(1, insert("b"), { timeoutMs: 1_000.25 }));
     deepStrictEqual(await cluster.rows(1, COUNT, { timeoutMs: 999.125 }), [["b", 1]]);

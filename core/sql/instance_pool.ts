@@ -4,9 +4,9 @@
 export const INSTANCE_BYTES = 512 * 1024;
 /**
  * A session whose heap has outgrown this keeps its instance, which then leaves the pool. Swapping such a heap
- * takes about 0.15 ms, and the instance would no longer be most of the session's memory.
+ * takes about 0.3 ms, and a new instance 3 ms. One merge of a full-text index can use half of this heap.
  */
-export const SWAPPED_HEAP_BYTES_MAX = 512 * 1024;
+export const SWAPPED_HEAP_BYTES_MAX = 1024 * 1024;
 /**
  * Swaps reuse one instance, whose memory is therefore in the CPU cache, and leave the sessions in the others
  * alone. After this many swaps, the next instance takes that role, so that busy sessions displace idle ones.
@@ -16,7 +16,9 @@ const SWAPS_PER_TURN = 64;
 export interface PooledInstance {
   /** Whether no session occupies the instance. */
   readonly isVacant: boolean;
-  /** Saves and removes the occupant's state. Returns false if the occupant must keep the instance. */
+  /** Whether the occupant would need the instance back in a moment. */
+  readonly isBusy: boolean;
+  /** Saves and removes the occupant's state. Returns false if the instance cannot be reused. */
   vacate(): boolean;
 }
 
@@ -54,7 +56,11 @@ export class InstancePool {
     at = instances.length;
     if (at === this.#instanceCountMax) {
       if (++this.swapCount % SWAPS_PER_TURN === 0) this.#turn++;
-      at = this.#turn % instances.length;
+      const inTurn = (): number => this.#turn % instances.length;
+      for (let left = instances.length; left > 1 && instances[inTurn()]!.instance.isBusy; left--) {
+        this.#turn++;
+      }
+      at = inTurn();
       const taken = instances[at]!;
       if (taken.instance.vacate() && taken.heapBytesMax === heapBytesMax) return taken.instance as T;
     }

@@ -385,3 +385,46 @@ Deno.test("a deletion whose row IDs outgrow the heap suggests key ranges, which 
   db.execute("DELETE FROM p WHERE rowid BETWEEN 1 AND 30000");
   assert.doesNotMatch(errorOf(() => db.execute("SELECT randomblob(9e6)")).message, /rowid/);
 });
+
+Deno.test("a session that frees its page cache when it is swapped out keeps its transaction and its authorizer", async () => {
+  const pool = new WatchedPool(1);
+  const [large, neighbor] = [await withTable({ pool }), await withTable({ pool })];
+  large.execute("INSERT INTO t VALUES (length(randomblob(600000)))");
+  large.inside("INSERT INTO t VALUES (1)");
+  assert.ok(pool.last.heapBytes > SWAPPED_HEAP_BYTES_MAX / 2 && pool.last.isReusable);
+  neighbor.execute("INSERT INTO t VALUES (1)");
+  assert.equal(pool.built.size, 1);
+  assert.equal(codeOf(() => large.inside("PRAGMA journal_mode = DELETE")), "statement_refused");
+  assert.deepEqual(large.inside("SELECT count(*) FROM t").rows, [[2]]);
+});
+
+Deno.test("a trap while a session is swapped out ends only that session", async () => {
+  const pool = new WatchedPool(1);
+  const [large, neighbor] = [await withTable({ pool }), await withTable({ pool })];
+  const reader = await large.openReader();
+  const read = () => queryJson(reader, "SELECT length(randomblob(600000))", [], large.pages.tip);
+  read();
+  const broken = pool.last;
+  assert.ok(broken.heapBytes > SWAPPED_HEAP_BYTES_MAX / 2 && broken.isReusable);
+  broken.memory.bytes.fill(0x7f, Layout.variables, Layout.heapEnd);
+  neighbor.execute("INSERT INTO t VALUES (1)");
+  assert.ok(pool.last !== broken);
+  assert.deepEqual([codeOf(read), reader.isDead], ["engine_failed", true]);
+  assert.deepEqual((await neighbor.query("SELECT a FROM t")).rows, [[1]]);
+});
+
+Deno.test("a session with a write transaction keeps its instance while another can leave", async () => {
+  const pool = new WatchedPool(2);
+  const [busy, first, second] = [
+    await withTable({ pool }),
+    await withTable({ pool }),
+    await withTable({ pool }),
+  ];
+  busy.inside("INSERT INTO t VALUES (1)");
+  for (let count = 0; count < 100; count++) {
+    for (const each of [first, second]) each.execute("INSERT INTO t VALUES (1)");
+    const { swapCount } = pool;
+    busy.inside("SELECT 1");
+    assert.equal(pool.swapCount, swapCount);
+  }
+});

@@ -295,3 +295,19 @@ Deno.test("the time limit applies while SQLite compiles deeply nested views", as
   assert.equal(errorOf(() => reader.query(query)).code, "statement_timeout");
   assert.equal(reader.isDead, false);
 });
+
+Deno.test("integrity_check accepts a full-text index that was merged since the reader last used it", async () => {
+  const database = await SqlDatabase.open();
+  database.batch([
+    "CREATE VIRTUAL TABLE f USING fts5 (a)",
+    "INSERT INTO f (f, rank) VALUES ('crisismerge', 2)",
+  ]);
+  for (
+    const sql of ["PRAGMA integrity_check", "pragma QUICK_CHECK", "SELECT * FROM pragma_integrity_check"]
+  ) {
+    database.execute("INSERT INTO f VALUES ('word')");
+    await database.query("SELECT rowid FROM f WHERE f MATCH 'word'");
+    for (let count = 0; count < 4; count++) database.execute("INSERT INTO f VALUES ('word')");
+    assert.deepEqual((await database.query(sql)).rows, [["ok"]], sql);
+  }
+});

@@ -14,8 +14,6 @@ export interface SessionLimits {
   readonly heapBytesMax: number;
   /** The maximum size of a string, blob or row. */
   readonly valueBytesMax: number;
-  /** Whether the session runs inline statements, whose function calls and memory growth are limited. */
-  readonly limitsCalls: boolean;
   readonly resultRowsMax: number;
   readonly resultBytesMax: number;
   readonly idempotencyAnswerBytesMax: number;
@@ -50,7 +48,6 @@ export const DEFAULT_SESSION_LIMITS: SessionLimits = {
   temporaryBytesMax: LIMITS.temporaryBytesMax,
   heapBytesMax: LIMITS.engineHeapBytesMax,
   valueBytesMax: LIMITS.valueBytesMax,
-  limitsCalls: false,
   resultRowsMax: LIMITS.resultRowsMax,
   resultBytesMax: LIMITS.resultBytesMax,
   idempotencyAnswerBytesMax: LIMITS.idempotencyAnswerBytesMax,

@@ -13,11 +13,6 @@ export class StatementCache {
     return this.#statements.size;
   }
 
-  /** Returns a statement for inspection only. Use `take` to run it. */
-  find(key: string): CompiledStatement | undefined {
-    return this.#statements.get(key);
-  }
-
   /** Checks out a statement until `put` returns it. Meanwhile no other caller can take or finalize it. */
   take(key: string): CompiledStatement | undefined {
     const statement = this.#statements.get(key);

@@ -5,8 +5,7 @@ import { bufferLimits } from "../../core/base/resources/buffer_limits.ts";
 import type { EventSink } from "../../core/base/ports.ts";
 import type { ExecutorFile } from "../../core/host/executor/executor_file.ts";
 import { containerMemoryBytes } from "../../core/host/process_memory.ts";
-import type { EngineName } from "../../core/sql/engine.ts";
-import { engineFiles } from "../../core/sql/wasm/engine_file.ts";
+import { inlineEngineFile } from "../../core/sql/wasm/inline_engine.ts";
 import type { HttpHandler } from "../server/http/http_message.ts";
 import type { HttpMetrics } from "../server/http/metrics.ts";
 import type { HttpServer, HttpServerOptions } from "../server/http/transport/server.ts";
@@ -29,7 +28,6 @@ export interface ChildSettings {
   /** URL of main.ts or the bundle. */
   readonly program: string;
   readonly file: ExecutorFile;
-  readonly engine: () => EngineName;
   readonly cacheKib: number;
   readonly sessionBytesMax: number;
 }
@@ -80,8 +78,7 @@ export class SharedPort {
     const start = () =>
       startServing(children.program, children.file, {
         dataDirectory: Deno.realPathSync(dataDirectory),
-        engine: children.engine(),
-        engineFiles: engineFiles(),
+        engineFile: inlineEngineFile(),
         log: [logLevel, logFormat],
         http: { host: server.hostname, port: server.port },
         tls: tls && { files: tls, allowsClear },

@@ -19,6 +19,7 @@ import { checkBundles, checkUpgradeInPlace } from "./bundles.ts";
 import { checkDebuggerSignal } from "./debugger_signal.ts";
 import { checkFirstStart } from "./first_start.ts";
 import { checkLaunchedMount, checkUserMount } from "./launched_mount.ts";
+import { untilRunsInline } from "./runs_inline.ts";
 import { toolDirectory } from "./tool_directory.ts";
 
 const ENTRY = fileURLToPath(new URL("../../main.ts", import.meta.url));
@@ -106,6 +107,7 @@ async function queryServingProcess(executable: BuiltExecutable): Promise<void> {
     assert.deepEqual((await call(`http://${http}`, "query", "SELECT a FROM t")).rows, [[7]]);
     return /serving_reads_total [1-9]/.test(await (await fetch(`http://${http}/metrics`)).text());
   });
+  await untilRunsInline(`http://${http}`);
   child.kill("SIGTERM");
   assert.equal((await child.status).code, 0);
 }
@@ -114,7 +116,7 @@ async function runNodes(test: Deno.TestContext, executable: BuiltExecutable): Pr
   await test.step("the workflow's smoke test passes", () => passSmokeTest(executable));
   await test.step("dev: a module is bundled and checked", () => developOrders(executable));
   await test.step({
-    name: "serve: a serving process runs short queries",
+    name: "serve: a serving process and the main thread run short statements",
     ignore: Deno.build.os !== "linux",
     fn: () => queryServingProcess(executable),
   });

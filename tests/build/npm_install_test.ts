@@ -10,6 +10,7 @@ import { checkDebuggerSignal } from "./debugger_signal.ts";
 import { checkFirstStart } from "./first_start.ts";
 import { checkLaunchedMount } from "./launched_mount.ts";
 import { copyOfRepository, NewUser, run, until, versionOf } from "./new_user.ts";
+import { untilRunsInline } from "./runs_inline.ts";
 
 const WRITE = `
 import { connect } from "walraft";
@@ -227,6 +228,7 @@ async function serveUntil(
   const { node, url } = await startNode(user, walraft, signal);
   assert.equal(await user.run("node", ["write.mjs", url], project), "42\n");
   assert.ok(user.processes().length > 1, "expected the node and at least one executor");
+  await untilRunsInline(url);
   node.kill(signal);
   const { code, signal: endedBy } = await node.status;
   assert.deepEqual([code, endedBy], signal === "SIGTERM" ? [0, null] : [137, "SIGKILL"]);

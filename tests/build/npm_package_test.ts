@@ -42,8 +42,15 @@ const MEMBER = `
 import { sql } from "walraft";
 import { open } from "walraft/embedded";
 const [data, port] = Deno.args as [string, string];
-const node = await open({ data, raft: \`127.0.0.1:\${port}\` });
-const row = await node.database("main").transaction((tx) => tx.first<{ n: number }>(sql\`SELECT \${5} AS n\`));
+const http = \`127.0.0.1:\${Number(port) + 1}\`;
+const node = await open({ data, raft: \`127.0.0.1:\${port}\`, http });
+const db = node.database("main");
+const row = await db.transaction((tx) => tx.first<{ n: number }>(sql\`SELECT \${5} AS n\`));
+const deadlineMs = Date.now() + 60_000;
+while (!/short_reads_total [1-9]/.test(await (await fetch(\`http://\${http}/metrics\`)).text())) {
+  if (Date.now() > deadlineMs) throw new Error("No query ran on the main thread");
+  await db.query("SELECT random()");
+}
 await node.close();
 console.log(row?.n);
 `;
@@ -198,7 +205,7 @@ Deno.test({
           "--check",
           "member.ts",
           `${directory}/data`,
-          String(freePorts(1)),
+          String(freePorts(2)),
         ];
         assert.equal(await run(Deno.execPath(), args, directory), "5\n");
       });

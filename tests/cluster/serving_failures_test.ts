@@ -4,6 +4,8 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { WebSocket } from "ws";
 import { TestAuthority } from "../support/certificates.ts";
+import { DAMAGED, HOSTILE_SCHEMA, OVERFLOWS } from "../support/hostile_statements.ts";
+import { inExecutor } from "../support/inline_engine.ts";
 import { eventually, type NodeProcess, ProcessCluster } from "./process_cluster.ts";
 import {
   activities,
@@ -12,6 +14,7 @@ import {
   ENDLESS_QUERY,
   ENDLESS_WRITE,
   isAlive,
+  metric,
   openFilesOf,
   untilActive,
   untilInline,
@@ -42,6 +45,26 @@ async function idleFiles(node: NodeProcess, child: number): Promise<void> {
   equal((await node.request("DELETE", "/v1/databases/main")).status, 200);
   await eventually("the database file is deleted and closed", isReleased(".db"));
   await node.execute("CREATE TABLE t (a)");
+}
+
+/** A query that fails in the serving process is tried by the main process next, and then by an executor. */
+async function hostileStatements(node: NodeProcess, child: number): Promise<void> {
+  using connection = await Connection.to(node, child);
+  const outcomeOf = async (sql: string): Promise<unknown> => {
+    const { status, body } = await connection.post("query", { sql });
+    return [status, body.rows, body.error?.code, body.error?.message];
+  };
+  for (const sql of [...OVERFLOWS, ...DAMAGED]) {
+    // A new database has wasted no time, so its statements are tried inline.
+    await node.request("DELETE", "/v1/databases/main");
+    for (const each of ["CREATE TABLE t (a)", ...HOSTILE_SCHEMA]) {
+      equal((await node.execute(each)).status, 200);
+    }
+    const expected = await outcomeOf(inExecutor(sql));
+    await untilInline(node, connection, { sql: "SELECT count(*) FROM source" });
+    deepStrictEqual(await outcomeOf(sql), expected, sql);
+  }
+  deepStrictEqual([isAlive(child), await metric(node, "serving_processes_lost_total")], [true, 0]);
 }
 
 async function openTransaction(node: NodeProcess): Promise<WebSocket> {
@@ -174,6 +197,7 @@ Deno.test("a node with one serving process", ON_LINUX, async (test) => {
       await run(node, child!);
     });
   await step("an idle process closes deleted log segments and database files", idleFiles);
+  await step("no statement stops a process, or gets another outcome than in an executor", hostileStatements);
   await step("a killed process's writes keep their outcome, and its other work is released", killedChild);
   await step("a stopped process is killed and replaced", stoppedChild);
   await step("a second node can neither take nor share the port", async () => {

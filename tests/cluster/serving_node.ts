@@ -39,7 +39,7 @@ export function openFilesOf(processId: number): string[] {
 }
 
 /** @param name a metric's name without the prefix, and any labels */
-async function metric(node: NodeProcess, name: string): Promise<number> {
+export async function metric(node: NodeProcess, name: string): Promise<number> {
   const { body } = await node.request("GET", "/metrics");
   const line = (body as string).split("\n").find((each) => each.startsWith(`walraft_${name} `));
   return Number(line?.split(" ").at(-1));

@@ -2,7 +2,7 @@
  * Sends the same seeded requests to walraft and to the real dqlite in Debian's `go-dqlite` package, and compares rows,
  * counters and errors. Set `DQLITE_SEEDS` to run more seeds.
  */
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { skipsTests } from "../support/installed_program.ts";
 import { isOnPath, ServerProcesses } from "../../bench/baselines/server_processes.ts";
 import { DQLITE } from "../../bench/baselines/wire_systems.ts";
@@ -72,13 +72,16 @@ Deno.test({
   fn: async (test) => {
     await using servers = await ServerProcesses.open("dqlite");
     await using wire = await WireNode.start({}, "sqlite-wasm", { isEager: true });
+    await using plain = await WireNode.start({}, "sqlite-wasm", { isOff: true });
     const ports = [await startDqlite(servers), wire.server.port] as const;
     for (let seed = 1; seed <= SEEDS; seed++) {
-      await test.step(`seed ${seed}`, () => compareSeed(...ports, seed));
+      await test.step(`seed ${seed}, inline`, () => compareSeed(...ports, seed));
+      await test.step(`seed ${SEEDS + seed}, in executors`, () =>
+        compareSeed(ports[0], plain.server.port, SEEDS + seed));
     }
     await test.step("a conflict", async () => {
       for (const port of ports) await conflict(port);
     });
-    ok(wire.failures.length === 0, wire.failures.join("\n"));
+    deepStrictEqual([...wire.failures, ...plain.failures], []);
   },
 });

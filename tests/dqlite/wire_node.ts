@@ -10,7 +10,7 @@ import { listen } from "../../net/common/tcp/listen.ts";
 import { checkPlans } from "../../net/server/sessions/plans.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { MemoryNetwork, MemoryTransport } from "../support/memory_transport.ts";
-import { inlineWork, startExecutor } from "../support/node_cluster.ts";
+import { INLINE_WORK, NO_INLINE_WORK, startExecutor } from "../support/node_cluster.ts";
 import { openAccess } from "../support/open_access.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { SimDisk } from "../support/sim_disk.ts";
@@ -19,6 +19,8 @@ import { WireClient } from "./wire_client.ts";
 export interface InlineOptions {
   /** See `InlineWorkOptions`. */
   readonly isEager?: boolean;
+  /** Whether executors run every statement, as they always do with wa-sqlite. */
+  readonly isOff?: boolean;
   /** Called when an executor receives a transaction that began on the main thread. */
   readonly onHandover?: () => void;
 }
@@ -49,7 +51,7 @@ export class WireNode {
   static async start(
     options: Partial<DqliteServerOptions> = {},
     engine: EngineName = "sqlite-wasm",
-    { isEager, onHandover = () => {} }: InlineOptions = {},
+    { isEager, isOff = engine !== "sqlite-wasm", onHandover = () => {} }: InlineOptions = {},
   ): Promise<WireNode> {
     const clock = new SystemClock();
     const httpPort = freePorts(2);
@@ -75,7 +77,7 @@ export class WireNode {
         {},
         enginesOf(engine),
       ),
-      inlineWork: { ...inlineWork(enginesOf(engine)), isEager },
+      inlineWork: { ...INLINE_WORK, ...isOff && NO_INLINE_WORK, isEager },
       readerCount: 1,
       endOfTurn: queueMicrotask,
       // The long timeout prevents the single node from losing leadership if the machine stalls.

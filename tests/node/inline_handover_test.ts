@@ -1,15 +1,10 @@
 /** Tests that a write transaction behaves the same on the main thread, in an executor, and across a handover. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { Buffer } from "node:buffer";
-import { metric, NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
+import { InlineTransactions } from "../../core/executor/inline/inline_transactions.ts";
+import { HANDOVER, InlineCluster, OPTIONS, type Step } from "../support/inline_cluster.ts";
+import { inExecutor } from "../support/inline_engine.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
-import type { NodeError } from "../../core/base/errors.ts";
-import type { Transaction } from "../../core/service/sql.ts";
-import type { ClientState, SqlParameter } from "../../core/sql/values.ts";
 
-type Step = readonly [sql: string, ...parameters: SqlParameter[]];
-
-const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
 const SCHEMA = [
   "CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE)",
   "CREATE TABLE child (id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES t DEFERRABLE INITIALLY DEFERRED, v)",
@@ -21,59 +16,6 @@ const SCHEMA = [
 ];
 const INSERT = "INSERT INTO t (v) VALUES (?) RETURNING id, v";
 const ALL = "SELECT id, v FROM t";
-/** Changes nothing, and needs an executor. */
-const HANDOVER: Step = ["SELECT upper(trim('a'))"];
-
-class Cluster extends NodeCluster implements AsyncDisposable {
-  static async open(tuning: NodeTuning = {}, databases = ["main"]): Promise<Cluster> {
-    const cluster = await new Cluster(1, { inline: { isEager: true }, ...tuning }).addVoters(1);
-    for (const database of databases) for (const sql of SCHEMA) await cluster.execute(sql, database);
-    return cluster;
-  }
-
-  get inlineCount(): number {
-    return metric(this.node(1), "short_writes_total");
-  }
-
-  begin(database = "main", client?: ClientState): Promise<Transaction> {
-    return this.finish(
-      this.node(1).beginTransaction(database, { access: "write", timeoutMs: 10_000, client }),
-    );
-  }
-
-  async run(open: Transaction, [sql, ...parameters]: Step): Promise<{ rows?: unknown[][] }> {
-    if (sql === "COMMIT") return await this.finish(open.commit(10_000).then(() => ({})));
-    const { bytes } = await this.finish(open.run({ sql, parameters }, OPTIONS));
-    return JSON.parse(`{${new TextDecoder().decode(bytes)}}`);
-  }
-
-  /** Returns the result or error of each step except `HANDOVER`. Rolls back unless a step commits. */
-  async transact(steps: readonly Step[], database = "main", client?: ClientState): Promise<unknown[]> {
-    const open = await this.begin(database, client);
-    const results = [];
-    for (const step of steps) {
-      const result = await this.run(open, step).catch(({ code, message }: NodeError) => ({ code, message }));
-      if (step !== HANDOVER) results.push({ sql: step[0], ...result, isOpen: open.isOpen });
-    }
-    await this.finish(open.rollback());
-    return results;
-  }
-
-  /** Gets the statements approved, so that the next transaction begins on the main thread. */
-  async warm(steps: readonly Step[], database = "main"): Promise<void> {
-    for (let round = 0; round < 3; round++) await this.transact(steps, database);
-  }
-
-  /** Omits the file header, which contains the log index. */
-  async pages(database: string): Promise<Buffer> {
-    const { chunks } = await this.finish(this.node(1).backup(database, 10_000));
-    return Buffer.concat(await this.finish(Array.fromAsync(chunks))).subarray(100);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
-  }
-}
 
 function randomSteps(random: SeededRandom): Step[] {
   const key = () => random.integer(1, 12);
@@ -95,7 +37,7 @@ function randomSteps(random: SeededRandom): Step[] {
   ];
   const others: Step[] = [
     ["SELECT last_insert_rowid(), changes()"],
-    ["INSERT INTO child (parent, v) VALUES (?, ?)", null, "x".repeat(20_000)],
+    ["INSERT INTO child (parent, v) VALUES (?, ?)", null, "x".repeat(70_000)],
     ["CREATE TEMP TABLE t (id INTEGER PRIMARY KEY, v)"],
     ["PRAGMA defer_foreign_keys = ON"],
     ["RELEASE missing"],
@@ -108,7 +50,7 @@ function randomSteps(random: SeededRandom): Step[] {
 }
 
 Deno.test("inline, handed-over and executor-only transactions have the same results and pages", async () => {
-  await using cluster = await Cluster.open({}, ["executor", "inline", "moved"]);
+  await using cluster = await InlineCluster.open(SCHEMA, {}, ["executor", "inline", "moved"]);
   const seedCount = 150;
   for (let seed = 1; seed <= seedCount; seed++) {
     const random = new SeededRandom(seed);
@@ -128,12 +70,17 @@ Deno.test("inline, handed-over and executor-only transactions have the same resu
 });
 
 Deno.test("a handover keeps the times, random values and random rowids that a transaction returned", async () => {
-  await using cluster = await Cluster.open();
-  for (const value of ["julianday('now')", "random()", "'after the last rowid'"]) {
+  await using cluster = await InlineCluster.open(SCHEMA);
+  for (const value of [
+    "julianday('now')",
+    "random()",
+    "hex(randomblob(9)) || uuid()",
+    "uuid7()",
+    "'after the last rowid'",
+  ]) {
     const step: Step = [`INSERT INTO t (v) VALUES (${value}) RETURNING id, v`];
     await cluster.execute("DELETE FROM t");
     if (value.includes("rowid")) await cluster.execute("INSERT INTO t VALUES (9223372036854775807, NULL)");
-    await cluster.warm([step]);
     const [open, before] = [await cluster.begin(), cluster.handoverCount];
     await cluster.run(open, ["SAVEPOINT s"]);
     const { rows } = await cluster.run(open, step);
@@ -146,9 +93,8 @@ Deno.test("a handover keeps the times, random values and random rowids that a tr
 });
 
 Deno.test("a handover keeps a blob whose buffer was reused, and survives a cancellation", async () => {
-  await using cluster = await Cluster.open();
+  await using cluster = await InlineCluster.open(SCHEMA);
   const blob = new Uint8Array([1]);
-  await cluster.warm([[INSERT, blob]]);
   const open = await cluster.begin();
   await cluster.run(open, [INSERT, blob]);
   ok(
@@ -168,8 +114,7 @@ Deno.test("a handover keeps a blob whose buffer was reused, and survives a cance
 
 for (const [loss, isSurvived] of [["killed once", true], ["killed each time", false], ["crashed", false]]) {
   Deno.test(`a transaction is atomic if its executor is lost during the handover (${loss})`, async () => {
-    await using cluster = await Cluster.open();
-    await cluster.warm([[INSERT, 0]]);
+    await using cluster = await InlineCluster.open(SCHEMA);
     const open = await cluster.begin();
     await cluster.run(open, [INSERT, "inline"]);
     let runCount = 0;
@@ -178,7 +123,7 @@ for (const [loss, isSurvived] of [["killed once", true], ["killed each time", fa
       if (loss === "killed once" && runCount++ > 0) return false;
       throw new Error("Killed through no fault of the statement");
     };
-    const moved = cluster.run(open, ["INSERT INTO t (v) VALUES (lower(trim('MOVED')))"]);
+    const moved = cluster.run(open, [inExecutor("INSERT INTO t (v) VALUES ('moved')")]);
     if (isSurvived) await moved.then(() => cluster.run(open, ["COMMIT"]));
     else await rejects(moved, { code: "engine_failed" });
     strictEqual(open.isOpen, false);
@@ -192,13 +137,12 @@ for (const [loss, isSurvived] of [["killed once", true], ["killed each time", fa
 }
 
 Deno.test("a transaction with too many statements, parameters or pages commits in an executor", async () => {
-  await using cluster = await Cluster.open();
-  await cluster.execute("INSERT INTO child (v) VALUES (zeroblob(15000))");
+  await using cluster = await InlineCluster.open(SCHEMA);
+  await cluster.execute(inExecutor("INSERT INTO child (v) VALUES (zeroblob(15000))"));
   const add = "INSERT INTO child (v) VALUES (?)";
   const copy = "INSERT INTO child (v) SELECT v FROM child WHERE id = 1";
   const cases: [Step, number][] = [[[add, 1], 130], [[add, "x".repeat(15_000)], 10], [[copy], 80]];
   for (const [step, count] of cases) {
-    await cluster.warm([step]);
     await cluster.transact([...Array(count).fill(step), ["COMMIT"]]);
   }
   deepStrictEqual([cluster.inlineCount, cluster.handoverCount], [0, 3]);
@@ -207,10 +151,9 @@ Deno.test("a transaction with too many statements, parameters or pages commits i
 
 Deno.test("transactions that exceed the main thread's memory together are handed over", async () => {
   const databases = ["a", "b", "c", "d", "e", "f"];
-  await using cluster = await Cluster.open({ sessionBytesMax: 900 * 1024 }, databases);
+  await using cluster = await InlineCluster.open(SCHEMA, { sessionBytesMax: 900 * 1024 }, databases);
   const transactions = [];
   for (const database of databases) {
-    await cluster.warm([[INSERT, 0]], database);
     await cluster.advance(100);
     transactions.push(await cluster.begin(database));
     await cluster.run(transactions.at(-1)!, [INSERT, database]);
@@ -222,24 +165,27 @@ Deno.test("transactions that exceed the main thread's memory together are handed
   ok(cluster.handoverCount > 0 && cluster.inlineCount > 0);
 });
 
-Deno.test("a session moves only after a streak of short transactions, which grows after a brief stay", async () => {
-  await using cluster = await Cluster.open({ inline: {} });
-  let value = 0;
-  const round = async (count: number): Promise<number> => {
-    const before = cluster.inlineCount;
-    while (count-- > 0) {
-      await cluster.transact([[`SAVEPOINT s${++value}`], [INSERT, value], [`RELEASE s${value}`], ["COMMIT"]]);
-    }
+Deno.test("a session stays away for longer after a brief stay on the main thread", async () => {
+  await using cluster = await InlineCluster.open(SCHEMA, { inline: {} });
+  const commit = () => cluster.transact([["INSERT INTO child (v) VALUES (1)"], ["COMMIT"]]);
+  /** Runs transactions inline, forces a move, and returns the seconds until the session is back. */
+  const secondsAway = async (count: number): Promise<number> => {
+    while (count-- > 0) await commit();
     await cluster.transact([[INSERT, 0], HANDOVER]);
-    await cluster.advance(10_000, 100);
-    return cluster.inlineCount - before;
+    let seconds = 0;
+    for (const before = cluster.inlineCount; await commit() && cluster.inlineCount === before; seconds++) {
+      await cluster.advance(1_000, 100);
+    }
+    return seconds;
   };
-  deepStrictEqual([await round(30), await round(40), await round(40)], [0, 8, 0]);
-  strictEqual(cluster.handoverCount, 1);
+  deepStrictEqual(
+    [await secondsAway(1), await secondsAway(1), await secondsAway(1), await secondsAway(40)],
+    [1, 4, 16, 1],
+  );
 });
 
 Deno.test("transactions bring a session back sooner than batches do", async () => {
-  await using cluster = await Cluster.open({ inline: {} });
+  await using cluster = await InlineCluster.open(SCHEMA, { inline: {} });
   const sql = "INSERT INTO child (v) VALUES (1)";
   const inlined = async (
     count: number,
@@ -249,17 +195,16 @@ Deno.test("transactions bring a session back sooner than batches do", async () =
     while (count-- > 0) await work();
     return cluster.inlineCount - before;
   };
-  ok(await inlined(110) > 64);
+  strictEqual(await inlined(30), 30);
   await cluster.transact([[sql], HANDOVER]);
-  strictEqual(await inlined(32), 0);
+  strictEqual(await inlined(3), 0);
   await cluster.advance(1_000, 100);
   deepStrictEqual([await inlined(1, () => cluster.execute(sql)), await inlined(1)], [0, 1]);
 });
 
 Deno.test("transactions stay on the main thread across WAL checkpoints", async () => {
-  await using cluster = await Cluster.open();
+  await using cluster = await InlineCluster.open(SCHEMA);
   const steps: Step[] = [["INSERT INTO child (v) VALUES (?)", new Uint8Array(15_000)], ["COMMIT"]];
-  await cluster.warm(steps);
   const before = cluster.inlineCount;
   for (let count = 0; count < 80; count++) await cluster.transact(steps);
   strictEqual(cluster.inlineCount - before, 80);
@@ -271,13 +216,47 @@ Deno.test("a write whose array outgrows the main thread's limit finishes in an e
   const sql =
     "INSERT INTO t (v) SELECT json_group_array(?) ->> '$[#-1]' || count(*) FROM n WHERE rowid <= ? RETURNING id";
   for (const mode of ["OFF", "ON"]) {
-    await using cluster = await Cluster.open();
+    await using cluster = await InlineCluster.open(SCHEMA);
     await cluster.execute(`CREATE TABLE n AS ${numbers}`, "main");
     await cluster.execute(`PRAGMA concurrent_transactions = ${mode}`, "main");
     const small: Step = [sql, "x", 2];
-    await cluster.warm([small]);
     const large = "x".repeat(16_000);
     await cluster.transact([small, [sql, large, 600], ["COMMIT"]]);
     deepStrictEqual(await cluster.rows(1, "SELECT v FROM t ORDER BY id"), [["x2"], [`${large}600`]], mode);
   }
+});
+
+Deno.test("a handover keeps the effects of a query that flushes a full-text index", async () => {
+  const schema = [
+    "CREATE VIRTUAL TABLE f USING fts5 (body)",
+    "CREATE VIRTUAL TABLE words USING fts5vocab (f, row)",
+  ];
+  await using cluster = await InlineCluster.open(schema, {}, ["executor", "moved"]);
+  const steps: Step[] = [
+    ["INSERT INTO f VALUES ('one two')"],
+    ["SELECT term FROM words"],
+    ["INSERT INTO f VALUES ('three')"],
+    ["INSERT INTO f SELECT count(*) || ' ' || total_changes() FROM f_data"],
+    ["WITH stored AS (SELECT id, block FROM f_data) SELECT * FROM stored"],
+  ];
+  const client = { totalChanges: 0 };
+  const expected = await cluster.transact([HANDOVER, ...steps, ["COMMIT"]], "executor", client);
+  deepStrictEqual(await cluster.transact([...steps, HANDOVER, ["COMMIT"]], "moved", client), expected);
+  ok((await cluster.pages("executor")).equals(await cluster.pages("moved")));
+});
+
+Deno.test("a replay whose result has other bytes of the same length ends the transaction", async () => {
+  await using cluster = await InlineCluster.open(SCHEMA);
+  const open = await cluster.begin();
+  const { prototype } = InlineTransactions;
+  const { takeJournal } = prototype;
+  await cluster.run(open, [INSERT, "seen"]);
+  prototype.takeJournal = function (database) {
+    const journal = takeJournal.call(this, database);
+    return journal && JSON.parse(JSON.stringify(journal).replace("seen", "else"));
+  };
+  await rejects(cluster.run(open, HANDOVER), /a replayed statement returned/).finally(() =>
+    prototype.takeJournal = takeJournal
+  );
+  deepStrictEqual(await cluster.rows(1, ALL), []);
 });

@@ -4,8 +4,6 @@ import { metric, NodeCluster, type NodeTuning } from "../support/node_cluster.ts
 import type { QueryRequest } from "../../core/service/sql.ts";
 
 const BY_ID = "SELECT v FROM t WHERE id = ?";
-/** More than enough runs for a query to qualify for inline execution. */
-const RUNS = 10;
 
 async function withRows(
   body: (cluster: NodeCluster, read: ReadById) => Promise<void>,
@@ -43,7 +41,7 @@ async function warm(
   await cluster.untilInline(1, "reads", () => read(sql, parameters));
 }
 
-Deno.test("a short query runs inline after two runs, and sees every write", async () => {
+Deno.test("a short query runs inline, and sees every write", async () => {
   await withRows(async (cluster, read) => {
     await warm(cluster, read, BY_ID, [7]);
     for (let round = 1; round <= 20; round++) {
@@ -60,14 +58,14 @@ Deno.test("a query that does too much work falls back to an executor for longer 
     const range = "SELECT SUM(id) FROM t WHERE id <= ?";
     await warm(cluster, read, range, [10]);
     const before = shortReads(cluster);
-    for (let stop = 0; stop < 4; stop++) {
+    for (let stop = 0; stop < 2; stop++) {
       await cluster.advance(200);
       deepStrictEqual(await read(range, [20_000]), [[200_010_000]]);
     }
     await cluster.advance(200);
     deepStrictEqual(await read(range, [10]), [[55]]);
     strictEqual(shortReads(cluster), before);
-    await cluster.advance(500);
+    await cluster.advance(200);
     deepStrictEqual(await read(range, [1_000]), [[500_500]]);
     strictEqual(shortReads(cluster), before + 1);
   });
@@ -84,26 +82,12 @@ Deno.test("large values, many rows and large parameters go to an executor", asyn
     const equal = "SELECT ? = v FROM t WHERE id = 1";
     await warm(cluster, read, equal, ["x"]);
     const before = shortReads(cluster);
-    deepStrictEqual(await read(equal, ["x".repeat(20_000)]), [[0]]);
+    deepStrictEqual(await read(equal, ["x".repeat(70_000)]), [[0]]);
     strictEqual(shortReads(cluster), before);
 
     const rows = "SELECT id FROM t WHERE id <= ?";
     await warm(cluster, read, rows, [2]);
     strictEqual((await read(rows, [1_500])).length, 1_500);
-  });
-});
-
-Deno.test("a query no longer runs inline after a schema change makes its view expensive", async () => {
-  await withRows(async (cluster, read) => {
-    await cluster.finish(cluster.write(1, "CREATE VIEW w AS SELECT id, v FROM t"));
-    const sql = "SELECT v FROM w WHERE id = ?";
-    await warm(cluster, read, sql, [3]);
-    await cluster.finish(cluster.write(1, "DROP VIEW w"));
-    await rejects(read(sql, [3]), { code: "sql_error" });
-    await cluster.finish(cluster.write(1, "CREATE VIEW w AS SELECT id, upper(trim(v)) AS v FROM t"));
-    const before = shortReads(cluster);
-    for (let run = 0; run < RUNS; run++) deepStrictEqual(await read(sql, [3]), [["V3"]]);
-    strictEqual(shortReads(cluster), before);
   });
 });
 
@@ -147,10 +131,9 @@ Deno.test("a query still runs inline after a parameter mismatch", async () => {
   });
 });
 
-Deno.test("queries that call functions or write never run inline", async () => {
+Deno.test("an executor reports the errors of queries", async () => {
   await withRows(async (cluster, read) => {
-    for (let run = 0; run < RUNS; run++) {
-      deepStrictEqual(await read("SELECT upper(trim(v)) FROM t WHERE id = ?", [2]), [["V2"]]);
+    for (let run = 0; run < 3; run++) {
       await rejects(read("DELETE FROM t WHERE id = ?", [2]), { code: "read_only" });
       await rejects(read("SELECT missing FROM t WHERE id = ?", [2]), { code: "sql_error" });
     }
@@ -250,7 +233,6 @@ function rowsNow(cluster: NodeCluster, options: Partial<QueryRequest>): unknown[
 
 Deno.test("an inline query with nothing to wait for returns synchronously", async () => {
   await withRows(async (cluster, read) => {
-    strictEqual(rowsNow(cluster, {}), undefined);
     await warm(cluster, read, BY_ID, [1]);
     const { index } = await cluster.finish(cluster.write(1, "UPDATE t SET v = 'new' WHERE id = 1"));
     const shown = [["new"]];

@@ -90,17 +90,3 @@ Deno.test("a preempted inline rehearsal does not make its transaction take the w
   const { concurrentCommits, locks } = countsOf(cluster);
   deepStrictEqual([concurrentCommits, locks.size, inlineCount() - before], [1, 0, 2]);
 });
-
-Deno.test("a rehearsal without foreign keys does not approve a statement whose cascade is slow", async () => {
-  await using fixture = await start();
-  const { client, other, inlineCount } = fixture;
-  await client.run(`CREATE TABLE parent (id INTEGER PRIMARY KEY);
-    CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE);
-    CREATE TRIGGER slow AFTER DELETE ON child BEGIN SELECT trim(old.id); END;
-    PRAGMA foreign_keys = OFF`);
-  const script = "BEGIN; DELETE FROM parent WHERE id = 1; ROLLBACK";
-  for (let run = 0; run < 10; run++) await client.run(script);
-  const before = inlineCount();
-  await other.run(script);
-  strictEqual(inlineCount(), before);
-});

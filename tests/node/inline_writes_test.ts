@@ -1,5 +1,6 @@
 /** Tests which writes run inline on the main thread, and that their results are the same as in an executor. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { inExecutor } from "../support/inline_engine.ts";
 import { metric, NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
 import { NodeError } from "../../core/base/errors.ts";
 import { Log } from "../../core/log/log.ts";
@@ -43,7 +44,7 @@ function warm(cluster: NodeCluster, run: Run, prefix = "warm"): Promise<number> 
   return cluster.untilInline(1, "writes", (round) => run(INSERT, [`${prefix} ${round}`]));
 }
 
-Deno.test("short writes run inline after two runs, and replicate to every node", async () => {
+Deno.test("short writes run inline, and replicate to every node", async () => {
   await withTable(async (cluster, run) => {
     const rows = await warm(cluster, run);
     for (let row = rows + 1; row <= rows + 50; row++) {
@@ -94,34 +95,28 @@ Deno.test("constraint failures and parameter mismatches are returned without fal
 Deno.test("a write that does too much work inline is undone and runs once in an executor (promise 5)", async () => {
   await withTable(async (cluster, run) => {
     await run(
-      "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO t SELECT i, i FROM n",
+      "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) INSERT INTO t SELECT i, i FROM n",
     );
     await warm(cluster, run);
-    const add = "UPDATE t SET v = v + 10000 WHERE id <= ?";
+    const add = "UPDATE t SET v = v + 100000 WHERE id <= ?";
     await cluster.untilInline(1, "writes", () => run(add, [1]));
     const [[before]] = await cluster.rows(1, "SELECT v FROM t WHERE id = 2") as [[number]];
-    ok(!await isShort(cluster, async () => strictEqual((await run(add, [3000])).changes, 3000)));
-    deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id IN (2, 3000, 3001)"), [
-      [before + 10_000],
-      [13_000],
-      [3001],
+    ok(!await isShort(cluster, async () => strictEqual((await run(add, [30_000])).changes, 30_000)));
+    deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id IN (2, 30000, 30001)"), [
+      [before + 100_000],
+      [130_000],
+      [30_001],
     ]);
-    ok(!await isShort(cluster, () => run(add, [1])), "the statement no longer runs inline");
-    deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id = 2"), [[before + 10_000]]);
+    ok(!await isShort(cluster, () => run(add, [1])), "the session stays in the executor");
+    deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id = 2"), [[before + 100_000]]);
   });
 });
 
-Deno.test("writes with large parameters or slow functions, also in triggers, never run inline", async () => {
+Deno.test("a write with large parameters runs in an executor", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
-    ok(!await isShort(cluster, () => run(INSERT, ["x".repeat(20_000)])));
-    await run("CREATE TABLE heard (v)");
-    await run("CREATE TRIGGER hears AFTER INSERT ON t BEGIN INSERT INTO heard VALUES (trim(new.v)); END");
-    for (let row = 0; row < 40; row++) {
-      ok(!await isShort(cluster, () => run(INSERT, [`trigger ${row}`])));
-      ok(!await isShort(cluster, () => run("UPDATE heard SET v = upper(trim(v)) WHERE rowid = ?", [row])));
-    }
-    strictEqual((await cluster.rows(1, "SELECT * FROM heard")).length, 40);
+    ok(await isShort(cluster, () => run(INSERT, ["x".repeat(60_000)])));
+    ok(!await isShort(cluster, () => run(INSERT, ["x".repeat(70_000)])));
   });
 });
 
@@ -129,16 +124,16 @@ Deno.test("a trigger runs inline, and exactly once if it rejects the row or has 
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE tally (id INTEGER PRIMARY KEY, n)");
     await run(
-      "INSERT INTO tally WITH r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r LIMIT 9000) SELECT i, 0 FROM r",
+      "INSERT INTO tally WITH r (i) AS (SELECT 1 UNION SELECT i + 1 FROM r LIMIT 90000) SELECT i, 0 FROM r",
     );
     await run(`CREATE TRIGGER counts AFTER INSERT ON t BEGIN
-      UPDATE tally SET n = n + 1 WHERE id <= iif(new.v = 'all', 9000, 1);
+      UPDATE tally SET n = n + 1 WHERE id <= iif(new.v = 'all', 90000, 1);
       SELECT RAISE(ABORT, 'not this one') WHERE new.v = 'bad';
     END`);
     const rows = await warm(cluster, run);
     ok(await isShort(cluster, () => rejects(run(INSERT, ["bad"]), /not this one/)));
     ok(!await isShort(cluster, () => run(INSERT, ["all"])));
-    deepStrictEqual(await cluster.rows(1, "SELECT max(n), sum(n) FROM tally"), [[rows + 1, rows + 9000]]);
+    deepStrictEqual(await cluster.rows(1, "SELECT max(n), sum(n) FROM tally"), [[rows + 1, rows + 90_000]]);
   });
 });
 
@@ -161,17 +156,15 @@ Deno.test("a keyed write runs inline once an executor has created the key table,
   });
 });
 
-Deno.test("a write qualifies to run inline under only one schema version", async () => {
+Deno.test("an inline write fires a trigger that was created after its last run", async () => {
   await withTable(async (cluster, run) => {
     await warm(cluster, run);
     const other = "DELETE FROM t WHERE id = ?";
     await cluster.untilInline(1, "writes", () => run(other, [1]));
     await run("CREATE TABLE gone (id)");
-    await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (trim(old.id) + 0); END");
-    // The inserts move the session back to the main thread. The DELETE statement ran inline earlier, but now
-    // that it fires a slow trigger, it must run in an executor.
+    await run("CREATE TRIGGER goes AFTER DELETE ON t BEGIN INSERT INTO gone VALUES (old.id); END");
     await warm(cluster, run, "again");
-    ok(!await isShort(cluster, () => run(other, [3])));
+    ok(await isShort(cluster, () => run(other, [3])));
     deepStrictEqual(await cluster.rows(1, "SELECT id FROM gone"), [[3]]);
   });
 });
@@ -238,7 +231,9 @@ Deno.test("inline writes on a partitioned leader are discarded and never visible
 Deno.test("an inline write that reads a corrupt page falls back to an executor and succeeds after the repair (promise 6)", async () => {
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
-    for (let row = 0; row < 40; row++) await run("INSERT INTO large (v) VALUES (hex(randomblob(1500)))");
+    for (let row = 0; row < 40; row++) {
+      await run(inExecutor("INSERT INTO large (v) VALUES (hex(randomblob(1500)))"));
+    }
     const update = "UPDATE large SET v = 'small' WHERE id = ?";
     await cluster.untilInline(1, "writes", () => run(update, [1]));
     await cluster.checkpoint(1);
@@ -262,7 +257,7 @@ Deno.test("a slow write moves the session to an executor for ten seconds", async
     let short = 0;
     for (let round = 0; round < 100; round++) {
       if (await isShort(cluster, () => run(INSERT, [`short ${round}`]))) short++;
-      await run(`UPDATE t SET v = upper(trim(v)) WHERE id = ${round}`);
+      await run(inExecutor(`UPDATE t SET v = upper(v) WHERE id = ${round}`));
     }
     ok(short <= 2, String(short));
     await cluster.advance(10_000);
@@ -309,7 +304,7 @@ Deno.test("a write delayed by a full disk is not lost when its session moves (pr
 Deno.test("replacing or deleting a value that spans many pages does not run inline", async () => {
   await withTable(async (cluster, run) => {
     await run("CREATE TABLE large (id INTEGER PRIMARY KEY, v)");
-    for (const id of [1, 2]) await run("INSERT INTO large VALUES (?, zeroblob(4500000))", [id]);
+    for (const id of [1, 2]) await run("INSERT INTO large VALUES (?, zeroblob(12000000))", [id]);
     for (let id = 3; id <= 60; id++) await run("INSERT INTO large VALUES (?, 'x')", [id]);
     await cluster.checkpoint(1);
     const update = "UPDATE large SET v = 'y' WHERE id = ?";
@@ -326,16 +321,15 @@ Deno.test("replacing or deleting a value that spans many pages does not run inli
 Deno.test("queued writes keep their order when one of them is too slow to run inline", async () => {
   await withTable(async (cluster, run) => {
     await run(
-      "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO t SELECT i, i FROM n",
+      "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50000) INSERT INTO t SELECT i, i FROM n",
     );
     const set = "UPDATE t SET v = ? || id WHERE id <= ?";
     await cluster.untilInline(1, "writes", () => run(set, ["warm", 1]));
     const write = (value: string, last: number) =>
       cluster.write(1, set, { statements: [{ sql: set, parameters: [value, last] }] });
-    const writes = [write("a", 1), write("b", 3000), write("c", 1), write("d", 1)];
+    const writes = [write("a", 1), write("b", 30_000), write("c", 1), write("d", 1)];
     const indexes = (await cluster.finish(Promise.all(writes))).map(({ index }) => index);
     deepStrictEqual(indexes, indexes.toSorted((a, b) => a - b));
-    ok(indexes[1]! > indexes[0]!, "the first write ran inline");
     deepStrictEqual(await cluster.rows(1, "SELECT v FROM t WHERE id <= 2"), [["d1"], ["b2"]]);
   });
 });

@@ -3,13 +3,13 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { LIMITS } from "../../core/base/limits.ts";
 import type { Statement } from "../../core/sql/values.ts";
 import { troubleOf } from "../support/cluster_trouble.ts";
-import { metric, NodeCluster } from "../support/node_cluster.ts";
+import { metric, NO_INLINE_WORK, NodeCluster } from "../support/node_cluster.ts";
 
 const INSERT = "INSERT INTO t VALUES (?)";
 const DEADLY = 13;
 
 async function started(): Promise<NodeCluster> {
-  const cluster = await NodeCluster.start(3);
+  const cluster = await NodeCluster.start(3, { inline: NO_INLINE_WORK });
   await cluster.finish(cluster.write(1, "CREATE TABLE t (v)"));
   cluster.isDeadly = ({ parameters }) => Object.values(parameters).includes(DEADLY);
   return cluster;

@@ -39,10 +39,13 @@ export async function compare(options: Options): Promise<Report> {
   const symptoms = new Map<string, number>();
   const examples: (Example & { entry: EntryName })[] = [];
   for (let left = options.scripts; left > 0; left -= SCRIPTS_PER_NODE) {
-    await using node = new ScriptNode(await WireNode.start());
-    await node.create();
+    await using inline = new ScriptNode(await WireNode.start({}, "sqlite-wasm", { isEager: true }));
+    await using plain = new ScriptNode(await WireNode.start({}, "sqlite-wasm", { isOff: true }));
+    for (const node of [inline, plain]) await node.create();
     for (let i = 0; i < Math.min(left, SCRIPTS_PER_NODE); i++) {
       const script = generateScript(random);
+      // Every entry point gets scripts for the main thread and for executors, also with `spread`.
+      const node = Math.floor(i / (options.spread ? options.only.length : 1)) % 2 === 0 ? inline : plain;
       for (const entry of options.spread ? [options.only[(left - i) % options.only.length]!] : options.only) {
         const verdict = await check(node, entry, script);
         counts[entry] ??= { equal: 0, documented: 0, undecided: 0, failed: 0 };

@@ -21,6 +21,7 @@ const FEATURES = [
   "provisional result confirmed",
   "provisional result withdrawn",
   "inline commit",
+  "inline abort",
   "transaction handed over",
   "leadership_returned",
   "executor_replaced",

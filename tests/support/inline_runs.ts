@@ -2,11 +2,11 @@
  * Runs random statements with the session settings that the main thread uses for inline statements. The
  * tables are worst cases, designed to make a statement block the thread.
  */
-import { INLINE_SESSION_LIMITS, RunGuard } from "../../core/executor/inline/run_guard.ts";
+import { inlineSessionLimits, RunGuard } from "../../core/executor/inline/run_guard.ts";
 import { ReaderSession } from "../../core/sql/reader_session.ts";
 import type { SqlParameter } from "../../core/sql/values.ts";
-import { loadEngineModule } from "../../core/sql/wasm/load_engine.ts";
 import { WriterSession } from "../../core/sql/writer/writer_session.ts";
+import { inlineEngine } from "./inline_engine.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { job, SqlDatabase } from "./sql_database.ts";
 
@@ -21,7 +21,7 @@ const SCHEMA = [
   `INSERT INTO same SELECT i, i % 3, 'v' || i FROM ${count(50_000)}`,
   "CREATE INDEX same_k ON same (k)",
   "CREATE INDEX same_v ON same (k, v)",
-  // These values are as large as inline statements allow.
+  // These values span several pages.
   "CREATE TABLE large (id INTEGER PRIMARY KEY, k, v)",
   `INSERT INTO large SELECT i, i % 50, hex(zeroblob(8000)) || i FROM ${count(300)}`,
   "CREATE INDEX large_v ON large (v)",
@@ -81,31 +81,17 @@ interface ShortRun {
 
 export class ShortRuns {
   readonly #database: SqlDatabase;
-  /** A session configured like an executor's. */
-  readonly #reader: ReaderSession;
-  readonly #known = new Map<string, boolean>();
-  readonly #guard = new RunGuard();
+  readonly #guard: RunGuard;
 
-  constructor(database: SqlDatabase, reader: ReaderSession) {
+  constructor(database: SqlDatabase) {
+    this.#guard = new RunGuard(database.clock);
     this.#database = database;
-    this.#reader = reader;
   }
 
   static async open(): Promise<ShortRuns> {
     const database = await SqlDatabase.open();
     for (const sql of SCHEMA) database.execute(sql);
-    return new ShortRuns(database, await database.openReader());
-  }
-
-  #isShort(sql: string): boolean {
-    const known = this.#known.get(sql);
-    if (known !== undefined) return known;
-    const job = { sql, parameters: [], viewIndex: this.#database.pages.tip, deadlineMs: Infinity } as const;
-    this.#reader.query({ ...job, format: "json", rowShape: "arrays", isDescribed: true });
-    this.#reader.findInline({ sql });
-    const isShort = this.#reader.findInline({ sql }) !== undefined;
-    this.#known.set(sql, isShort);
-    return isShort;
+    return new ShortRuns(database);
   }
 
   /**
@@ -115,15 +101,16 @@ export class ShortRuns {
   async run(seed: number, length = 5): Promise<ShortRun[]> {
     const random = new SeededRandom(seed);
     const make = random.integer(0, 1) === 0 ? queryText : writeText;
-    const texts = Array.from({ length }, () => make(random)).filter((sql) => this.#isShort(sql));
-    const run = make === queryText ? await this.#openReader() : await this.#openWriter();
+    const texts = Array.from({ length }, () => make(random));
+    const open = () => make === queryText ? this.#openReader() : this.#openWriter();
+    let run = await open();
     const runs: ShortRun[] = [];
     for (const sql of texts) {
       const parameters = Array.from(sql.matchAll(/\?/g), () => pick(random, VALUES));
       const readsBefore = this.#database.pages.reads;
-      this.#guard.begin(1);
       const outcome = run(sql, parameters);
       runs.push({ sql, pageReads: this.#database.pages.reads - readsBefore, outcome });
+      if (outcome === "engine_failed") run = await open();
     }
     run.close();
     return runs;
@@ -131,8 +118,15 @@ export class ShortRuns {
 
   get #ports() {
     const { clock, random, pages } = this.#database;
-    const own = { module: loadEngineModule(), source: pages.source(), pageSize: pages.pageSize };
-    return { ...own, clock, random, cancel: this.#guard, limits: INLINE_SESSION_LIMITS, stopsAtPages: true };
+    const own = { module: inlineEngine(), source: pages.source(), pageSize: pages.pageSize };
+    return {
+      ...own,
+      clock,
+      random,
+      cancel: this.#guard,
+      workLimit: this.#guard,
+      limits: inlineSessionLimits(8_192),
+    };
   }
 
   async #openReader() {
@@ -140,13 +134,14 @@ export class ShortRuns {
     const run = (sql: string, parameters: readonly SqlParameter[]): string => {
       const where = { viewIndex: this.#database.pages.tip, deadlineMs: Number.MAX_VALUE };
       try {
-        session.query({ sql, parameters, ...where, format: "json", rowShape: "arrays" });
+        this.#guard.query(() =>
+          session.query({ sql, parameters, ...where, format: "json", rowShape: "arrays" })
+        );
         return "ok";
       } catch (error) {
         return (error as { code: string }).code;
       }
     };
-    this.#guard.begin(1);
     run("SELECT 1", []);
     return Object.assign(run, { close: () => session.close() });
   }
@@ -156,10 +151,9 @@ export class ShortRuns {
     let batchNumber = 0;
     const run = (sql: string, parameters: readonly SqlParameter[]): string => {
       const request = { ...job(sql, parameters), runMsMax: Number.MAX_VALUE };
-      const [result] = session.runBatch([request], ++batchNumber).results;
+      const [result] = this.#guard.write(() => session.runBatch([request], ++batchNumber)).results;
       return result?.ok === false ? result.error.code : "ok";
     };
-    this.#guard.begin(1);
     run("SELECT 1 FROM same LIMIT 1", []);
     return Object.assign(run, { close: () => session.close() });
   }

@@ -1,6 +1,7 @@
 import { NodeError } from "../../core/base/errors.ts";
 import type { LogIndex, Milliseconds } from "../../core/base/ids.ts";
 import type { Random, TemporaryDisk } from "../../core/base/ports.ts";
+import { RunGuard } from "../../core/executor/inline/run_guard.ts";
 import { type AddedFunctions, DEFAULT_ENGINE, type EngineName } from "../../core/sql/engine.ts";
 import type { InstancePool } from "../../core/sql/instance_pool.ts";
 import type { ParsedSchemas } from "../../core/sql/parsed_schemas.ts";
@@ -15,6 +16,7 @@ import {
   type WriteJob,
   WriterSession,
 } from "../../core/sql/writer/writer_session.ts";
+import { inlineEngine } from "./inline_engine.ts";
 import { ManualClock } from "./manual_clock.ts";
 import { MemoryPages } from "./memory_pages.ts";
 import { SeededRandom } from "./seeded_random.ts";
@@ -86,11 +88,11 @@ export class SqlDatabase {
     return database;
   }
 
-  async reopenWriter(engine?: EngineName, stopsAtPages = false): Promise<void> {
+  async reopenWriter(engine?: EngineName, isInline = false): Promise<void> {
     this.#batchNumber = 0;
     this.writer = await WriterSession.open({
-      stopsAtPages,
       ...this.#ports(engine),
+      ...isInline && { module: inlineEngine(), workLimit: new RunGuard(this.clock) },
       pageSize: this.pages.pageSize,
       source: this.pages.source(),
     });

@@ -2,6 +2,7 @@
 import { SQL_ADDITIONS } from "../../net/node/sql_additions.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../core/base/ids.ts";
 import type { Clock, Disk, DiskFile } from "../../core/base/ports.ts";
+import { inlineEngines } from "../../core/executor/inline/inline_runner.ts";
 import { SESSION_BYTES_DEFAULT } from "../../core/executor/process/open_sessions.ts";
 import { BorrowedViews } from "../../core/node/view_lending/borrowed_views.ts";
 import { LentViews } from "../../core/node/view_lending/lent_views.ts";
@@ -9,7 +10,7 @@ import type { Notice, ViewRequest, ViewUpdate } from "../../core/node/view_lendi
 import type { PageStore } from "../../core/pages/page_store.ts";
 import { Channel } from "../../core/service/channel.ts";
 import type { QueryRequest } from "../../core/service/sql.ts";
-import { enginesOf } from "../../core/sql/wasm/load_engine.ts";
+import { inlineEngine } from "./inline_engine.ts";
 import { MemoryPipe } from "./memory_pipe.ts";
 import type { NodeCluster } from "./node_cluster.ts";
 import { SeededRandom } from "./seeded_random.ts";
@@ -17,7 +18,6 @@ import type { SimDisk } from "./sim_disk.ts";
 
 /** The number of rows in a test database. Each row has its own page. */
 export const ROW_COUNT = 6;
-const ENGINES = enginesOf();
 
 /** Creates the table that `ViewBorrower` reads, with `value` in every row. Returns the index of the write. */
 export async function createRows(
@@ -135,7 +135,7 @@ export class ViewBorrower {
     } as Partial<Disk> as Disk;
     this.views = new BorrowedViews({
       ...SQL_ADDITIONS,
-      engineFor: ENGINES,
+      engineFor: inlineEngines(inlineEngine()),
       disk,
       random: new SeededRandom(id),
       sessionBytesMax,
@@ -168,12 +168,12 @@ export class ViewBorrower {
     return this.#cluster.finish(this.start(options));
   }
 
-  /** Runs a query on the node and passes on any approval, as a serving process does. */
+  /** Runs a query on the node and passes on the ID of its database, as a serving process does. */
   async runOnNode(options: Partial<QueryRequest> = {}): Promise<void> {
     const request = rowQuery(options);
     await this.#cluster.node(this.#id).query(request);
-    const approval = this.lender.approvalOf(request);
-    if (approval !== undefined) this.views.approve(request.database, approval);
+    const id = this.lender.inlineDatabaseOf(request);
+    if (id !== undefined) this.views.learn(request.database, id);
   }
 
   /** Repeats a query until the borrower runs it. */

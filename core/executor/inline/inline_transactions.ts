@@ -2,7 +2,7 @@ import { keywordOf } from "../../sql_text/statements.ts";
 import type { Database } from "../../pages/database.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import { copiedParameters } from "../../sql/parameters.ts";
-import type { InlineStatements } from "./inline_statements.ts";
+import { isInlineCandidate } from "./inline_candidates.ts";
 import {
   beginsTransaction,
   type ReplayedStep,
@@ -13,28 +13,14 @@ import { summarize } from "../packed_results.ts";
 
 /** The memory of a journal entry, apart from its SQL and parameters. */
 const STEP_BYTES = 1024;
+/** The memory of a recorded seed or UUID. */
+const DRAW_BYTES = 256;
 /** Limits a replay to about a hundred statements. */
 const JOURNAL_BYTES_MAX = 128 * STEP_BYTES;
-/**
- * A session moves to the main thread after this many consecutive transactions that could have run there. The
- * number is quadrupled after each stay of fewer than `WORTHWHILE_COUNT` transactions.
- */
-const STREAK = { min: 32, max: 8_192 };
-/** About this many inline transactions save the cost of opening two sessions and refilling their caches. */
-const WORTHWHILE_COUNT = 64;
-/** These statements need no approval, which they would never get with the unique names that ORMs generate. */
-const SAVEPOINT_STATEMENT = /^\s*(?:SAVEPOINT|RELEASE|ROLLBACK)\s.{1,200}$/is;
 
-interface State {
-  /** The schema version of the latest approved statement. */
-  schemaCookie: number | undefined;
-  /** The number of consecutive transactions that qualified, since the session last moved. */
-  streak: number;
-  streakNeeded: number;
-  /** The journal size that the current transaction needs, or Infinity if it does not qualify. */
-  neededBytes: number;
-  /** Set while the current transaction is open on the main thread. */
-  journal: { readonly steps: ReplayedStep[]; bytes: number } | undefined;
+interface Journal {
+  readonly steps: ReplayedStep[];
+  bytes: number;
 }
 
 /**
@@ -42,110 +28,64 @@ interface State {
  * executor takes a transaction over by replaying its journal.
  */
 export class InlineTransactions {
-  readonly #statements: InlineStatements;
-  readonly #states = new WeakMap<Database, State>();
-  readonly #streak: typeof STREAK;
+  /** The journals of the transactions that are open on the main thread. */
+  readonly #journals = new WeakMap<Database, Journal>();
   #freeBytes: number;
 
-  /**
-   * @param bytesMax the memory for all journals
-   * @param isEager see `InlineWorkOptions`
-   */
-  constructor(statements: InlineStatements, bytesMax: number, isEager = false) {
-    this.#statements = statements;
+  /** @param bytesMax the memory for all journals */
+  constructor(bytesMax: number) {
     this.#freeBytes = bytesMax;
-    this.#streak = isEager ? { min: 1, max: 1 } : STREAK;
   }
 
   /**
-   * Must be called once for each step. A transaction never returns from an executor.
-   * @param sessionCookie the session's schema version, if the session is on the main thread
-   * @returns the schema version under which the step may run inline, if there is one
+   * Returns whether the step may run inline. A transaction never returns from an executor.
+   * @param isHere whether the session is on the main thread
    */
-  admit(database: Database, step: TransactionStep, sessionCookie: number | undefined): number | undefined {
-    const state = this.#stateOf(database);
+  admit(database: Database, step: TransactionStep, isHere: boolean): boolean {
     const begins = beginsTransaction(step);
-    if (begins) state.neededBytes = 0;
-    if (state.neededBytes > JOURNAL_BYTES_MAX) return undefined;
-    const bytes = this.#isApproved(database, step, sessionCookie) ? bytesOf(step) : Infinity;
-    state.neededBytes += bytes;
-    if (state.neededBytes > JOURNAL_BYTES_MAX || bytes > Math.max(0, this.#freeBytes)) return undefined;
-    return sessionCookie ?? (begins && state.streak >= state.streakNeeded ? state.schemaCookie : undefined);
-  }
-
-  #isApproved(database: Database, step: TransactionStep, sessionCookie: number | undefined): boolean {
-    if (step.kind !== "run") return step.kind !== "part";
-    const { sql, recorded } = step.statement;
-    // A new session is stricter about reserved rowids, so it might not be able to repeat such a step.
-    if (recorded !== undefined) return false;
-    if (SAVEPOINT_STATEMENT.test(sql)) return true;
-    const cookie = this.#statements.schemaCookie(database.id, step.statement);
-    if (cookie === undefined) return false;
-    this.#stateOf(database).schemaCookie = cookie;
-    return cookie === (sessionCookie ?? cookie);
+    if ((!begins && !isHere) || !isCandidate(step)) return false;
+    if (step.kind === "commit" || step.kind === "rollback") return true;
+    // Queries that write and random bytes are counted afterward, so they can exceed the limits by one step.
+    const bytes = isQuery(step) ? 0 : bytesOf(step);
+    const usedBytes = this.#journals.get(database)?.bytes ?? 0;
+    return usedBytes + bytes <= JOURNAL_BYTES_MAX && bytes <= this.#freeBytes;
   }
 
   /** Records a step that finished on the main thread and left its transaction open. */
-  record(database: Database, step: TransactionStep, { responses, wallMs }: TransactionResults): void {
-    const bytes = bytesOf(step);
-    if (bytes === 0) return;
-    const journal = this.#stateOf(database).journal ??= { steps: [], bytes: 0 };
-    journal.steps.push({ step: detached(step), wallMs, summary: summarize(responses) });
+  record(database: Database, step: TransactionStep, results: TransactionResults): void {
+    const { responses, wallMs, draws = [], hasWritten } = results;
+    // A failed commit changes nothing.
+    if (step.kind === "commit" || (isQuery(step) && !hasWritten)) return;
+    const summary = summarize(responses);
+    const bytes = bytesOf(step) + draws.length * DRAW_BYTES + summary.length;
+    const journal = this.#journals.getOrInsertComputed(database, () => ({ steps: [], bytes: 0 }));
+    journal.steps.push({ step: detached(step), wallMs, draws, summary });
     journal.bytes += bytes;
     this.#freeBytes -= bytes;
   }
 
   /** Removes and returns the journal of the database's transaction, if it has one. */
   takeJournal(database: Database): readonly ReplayedStep[] | undefined {
-    const state = this.#states.get(database);
-    if (state?.journal === undefined) return undefined;
-    const { steps, bytes } = state.journal;
-    state.journal = undefined;
-    this.#freeBytes += bytes;
-    return steps;
-  }
-
-  /** Records the end of a transaction, wherever it ran. */
-  ended(database: Database): void {
-    const state = this.#stateOf(database);
-    state.streak = state.neededBytes > JOURNAL_BYTES_MAX ? 0 : state.streak + 1;
-  }
-
-  /** Records that the session moved to the main thread, or that a batch needed an executor. */
-  resetStreak(database: Database): void {
-    const state = this.#states.get(database);
-    if (state !== undefined) state.streak = 0;
-  }
-
-  /** Records that the session had to leave the main thread. */
-  left(database: Database): void {
-    const state = this.#states.get(database);
-    if (state === undefined) return;
-    const { min, max } = this.#streak;
-    state.streakNeeded = state.streak < WORTHWHILE_COUNT ? Math.min(state.streakNeeded * 4, max) : min;
-    state.streak = 0;
-  }
-
-  #stateOf(database: Database): State {
-    let state = this.#states.get(database);
-    if (state !== undefined) return state;
-    state = {
-      schemaCookie: undefined,
-      streak: 0,
-      streakNeeded: this.#streak.min,
-      neededBytes: 0,
-      journal: undefined,
-    };
-    this.#states.set(database, state);
-    return state;
+    const journal = this.#journals.get(database);
+    this.#journals.delete(database);
+    this.#freeBytes += journal?.bytes ?? 0;
+    return journal?.steps;
   }
 }
 
-/** Returns a step's size in the journal. It is 0 for a query or a failed commit, which need no replay. */
+function isCandidate(step: TransactionStep): boolean {
+  if (step.kind !== "run") return step.kind !== "part";
+  // A new session is stricter about reserved rowids, so it might not be able to repeat a recorded step.
+  return step.statement.recorded === undefined && isInlineCandidate(step.statement);
+}
+
+function isQuery(step: TransactionStep): boolean {
+  return step.kind === "run" && step.begin === undefined && keywordOf(step.statement.sql) === "SELECT";
+}
+
+/** Returns a step's size in the journal. */
 function bytesOf(step: TransactionStep): number {
-  if (step.kind !== "run") return step.kind === "begin" ? STEP_BYTES : 0;
-  if (step.begin === undefined && keywordOf(step.statement.sql) === "SELECT") return 0;
-  return STEP_BYTES + statementSize(step.statement);
+  return STEP_BYTES + (step.kind === "run" ? statementSize(step.statement) : 0);
 }
 
 function detached(step: TransactionStep): TransactionStep {

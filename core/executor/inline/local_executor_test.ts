@@ -1,10 +1,9 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { INLINE_WORK } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
 import { Database } from "../../pages/database.ts";
-import { enginesOf } from "../../sql/wasm/load_engine.ts";
-import { ExecutorCore } from "../process/executor_core.ts";
 import { LocalExecutor } from "./local_executor.ts";
 
 const QUERY = { sql: "SELECT 1", parameters: [], format: "json", rowShape: "arrays" } as const;
@@ -23,11 +22,10 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     onResults: () => {},
     onWriterClosed: () => {},
     onNextTurn: () => {},
-    cacheKib: 100,
-    load: () => Promise.resolve((options) => new ExecutorCore({ ...options, engineFor: enginesOf() })),
+    executorCount: 3,
+    ...INLINE_WORK,
   });
   const database = new Database(1, "main", 512, true);
-  executor.addInlineSql([{ databaseId: 1, sql: QUERY.sql, schemaCookie: 0 }]);
   const isOpen = async (): Promise<boolean> => {
     for (let i = 0; i < 100; i++) {
       if (executor.read(database, QUERY, database.published) !== undefined) return true;

@@ -1,75 +1,132 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { Milliseconds } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { WorkLimit } from "../../sql/engine.ts";
 import type { SessionLimits } from "../../sql/session_limits.ts";
 import type { CancelFlag } from "../../sql/sql_session.ts";
 
-/** A session polls the guard before each page read, and also once per this many VDBE operations. */
-const OPERATIONS_PER_CHECK = 20;
-export const CHECKS_MAX = 64;
-const CHECKS_PER_TIMED = 8;
+const MIB = 1024 * 1024;
+/** Converts SQLite's steps into the time that optimized code needs for them. */
+export const STEPS_PER_MS = 125_000;
 /**
- * A run may continue beyond `CHECKS_MAX` while it is within both of these limits. The count also bounds
- * it in the simulator, whose clock stands still.
+ * A query is stopped at one of these limits, if SQLite can stop it, and keeps its session. Work is counted in steps,
+ * so neither cold code nor a busy machine changes where a statement runs. The elapsed time covers a slow disk.
  */
-export const EXTENSION = { ms: 1, checksMax: 1_024 };
-/** No run continues after this long. Functions of large values can take longer within `CHECKS_MAX`. */
-export const RUN_MS_MAX = 10;
+export const STOP = { workMs: 1.5, elapsedMs: 15 };
+/** Any run is aborted at one of these limits, wherever SQLite is. That ends its session. */
+export const ABORT = { workMs: 10, elapsedMs: 30 };
+/** Reading the clock costs as much as a few steps, and a point read needs no reading at all. */
+const STEPS_PER_READING = 4_096;
 
 /**
- * Limits for sessions on the main thread. Copying larger values or results would block the thread for
- * milliseconds.
+ * Returns the limits for sessions on the main thread. SQLite never notices them, because it also applies its limits
+ * to its own writes, and does not report every failure. Exceeding one aborts the session, or fails outside SQLite.
  */
-export const INLINE_SESSION_LIMITS: Partial<SessionLimits> = {
-  progressOperations: OPERATIONS_PER_CHECK,
-  valueBytesMax: 16 * 1024,
-  limitsCalls: true,
-  resultBytesMax: 64 * 1024,
-  // Keep the WAL small, because a checkpoint copies every WAL page into the overlay.
-  walBytesMax: 1024 * 1024,
-  // The guard cannot stop a commit or a rollback to a savepoint, so limit the pages that they copy.
-  transactionBytesMax: 1024 * 1024,
-  temporaryBytesMax: 1024 * 1024,
-};
+export function inlineSessionLimits(cacheKib: number): Partial<SessionLimits> {
+  return {
+    cacheKib,
+    // A page cache has some overhead. With the default cache, the total is below the smallest heap of an executor.
+    heapBytesMax: cacheKib * 1024 * 1.25 + 8 * MIB,
+    resultBytesMax: 64 * 1024,
+    // Keep the WAL small, because a checkpoint copies every WAL page into the overlay.
+    walBytesMax: MIB,
+    // The main thread copies the pages of a commit several times, outside SQLite.
+    transactionBytesMax: MIB,
+    temporaryBytesMax: MIB,
+  };
+}
 
-/**
- * Stops a statement that does too much work for the main thread. The earlier bytecode inspection limits only
- * the cost of each operation. The number of operations and page reads depends on the data, so it must be
- * limited at run time.
- */
-export class RunGuard implements CancelFlag {
-  #statements = 0;
-  #checks = 0;
-  #beganMs: Milliseconds = 0;
-  #checkedMs: Milliseconds = 0;
-  /** The longest time between two clock readings. It is probably a preemption or a garbage collection, so it does not count. */
+/** Measures each run on the main thread, and ends one that takes too long. Runs must not overlap. */
+export class RunGuard implements CancelFlag, WorkLimit {
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #abortWorkMs: () => Milliseconds;
+  #isRunning = false;
+  #isQuery = false;
+  #steps = 0;
+  #stepsMax = 0;
+  #nextReadingSteps = 0;
+  #readMs: Milliseconds | undefined;
+  #elapsedMs: Milliseconds = 0;
+  /** The longest time between two readings. It is probably a preemption or a garbage collection, so it does not count. */
   #gapMs: Milliseconds = 0;
+  /** Whether the latest run was a query that reached `STOP`, and was told so. */
+  wasStopped = false;
 
-  begin(statements: number): void {
-    this.#statements = statements;
-    this.#checks = 0;
+  /** @param abortWorkMs see `InlineWorkOptions` */
+  constructor(clock: Pick<Clock, "nowMs">, abortWorkMs = (): Milliseconds => ABORT.workMs) {
+    this.#clock = clock;
+    this.#abortWorkMs = abortWorkMs;
   }
 
-  /** Whether the latest run needed more than `CHECKS_MAX` checks per statement. */
-  get isExtended(): boolean {
-    return this.#checks > this.#statements * CHECKS_MAX;
+  /** The work of the latest run. */
+  get workMs(): Milliseconds {
+    return this.#steps / STEPS_PER_MS;
   }
 
-  /** Reading the clock costs more than the operations between two checks, so a short run mostly only counts them. */
-  skipsCheck(): boolean {
-    if (this.#checks % CHECKS_PER_TIMED === 0 || this.isExtended) return false;
-    this.#checks++;
-    return true;
+  /** Like `workMs`, for a caller that does not know whether a run took place since the last call. */
+  takeWorkMs(): Milliseconds {
+    const { workMs } = this;
+    this.#steps = 0;
+    return workMs;
   }
 
-  isCancelled(nowMs: Milliseconds): boolean {
-    if (this.#checks++ === 0) {
-      this.#beganMs = nowMs;
-      this.#gapMs = 0;
-    } else this.#gapMs = Math.max(this.#gapMs, nowMs - this.#checkedMs);
-    this.#checkedMs = nowMs;
-    const runMs = nowMs - this.#beganMs - this.#gapMs;
-    if (!this.isExtended) return runMs >= RUN_MS_MAX;
-    return this.#checks > EXTENSION.checksMax || runMs >= EXTENSION.ms;
+  query<T>(work: () => T): T {
+    return this.#run(work, true);
+  }
+
+  /** A write is never stopped, because its session would move to an executor, which costs more than `ABORT` allows. */
+  write<T>(work: () => T): T {
+    return this.#run(work, false);
+  }
+
+  opening<T>(work: () => T): T {
+    return this.#run(work, false);
+  }
+
+  #run<T>(work: () => T, isQuery: boolean): T {
+    this.#isRunning = true;
+    this.#isQuery = isQuery;
+    this.wasStopped = false;
+    this.#steps = this.#elapsedMs = this.#gapMs = 0;
+    this.#stepsMax = this.#abortWorkMs() * STEPS_PER_MS;
+    this.#nextReadingSteps = STEPS_PER_READING;
+    this.#readMs = undefined;
+    try {
+      return work();
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  isCancelled(): boolean {
+    if (!this.#isQuery) return false;
+    return this.wasStopped ||= this.workMs > STOP.workMs || this.#elapsedMs > STOP.elapsedMs;
+  }
+
+  count(steps: number): void {
+    if (!this.#isRunning) return;
+    this.#steps += steps;
+    if (this.#steps > this.#stepsMax) {
+      // The rest of this work does not happen.
+      this.#steps = this.#stepsMax;
+      this.abort();
+    }
+    if (this.#steps < this.#nextReadingSteps) return;
+    this.#nextReadingSteps = this.#steps + STEPS_PER_READING;
+    this.#readClock();
+    if (this.#elapsedMs > ABORT.elapsedMs) this.abort();
+  }
+
+  abort(): never {
+    throw new Error("The statement needs too much time or memory for the main thread");
+  }
+
+  #readClock(): void {
+    const nowMs = this.#clock.nowMs();
+    const gapMs = nowMs - (this.#readMs ?? nowMs);
+    this.#elapsedMs += Math.min(gapMs, this.#gapMs);
+    this.#gapMs = Math.max(gapMs, this.#gapMs);
+    this.#readMs = nowMs;
   }
 }
 

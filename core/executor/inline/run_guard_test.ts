@@ -1,45 +1,65 @@
-import { deepStrictEqual, notStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { ShortRuns } from "../../../tests/support/inline_runs.ts";
-import { CHECKS_MAX, EXTENSION, RUN_MS_MAX, RunGuard } from "./run_guard.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ABORT, RunGuard, STEPS_PER_MS, STOP } from "./run_guard.ts";
 
-const SEEDS = 60;
+const SEEDS = 40;
+/** A tenth of a millisecond of work. */
+const STEPS = STEPS_PER_MS / 10;
 
-Deno.test("RunGuard allows further checks only during the first millisecond", () => {
-  const guard = new RunGuard();
-  const checksAt = (msPerCheck: number): number => {
-    guard.begin(1);
-    let checks = 0;
-    while (!guard.isCancelled(7 + checks * msPerCheck)) checks++;
-    return checks;
-  };
-  deepStrictEqual([0.1, 1 / 256, 0].map(checksAt), [CHECKS_MAX, 257, EXTENSION.checksMax]);
-  deepStrictEqual(checksAt(RUN_MS_MAX / 2), 3, "slow operations end a run before it has used its checks");
+/** Returns the work after which a run was stopped or aborted. Each tenth of a millisecond takes `delayOf` in reality. */
+function endOf(kind: "query" | "write", delayOf: (tenth: number) => number): [string, number] {
+  const clock = new ManualClock();
+  const guard = new RunGuard(clock);
+  try {
+    guard[kind](() => {
+      for (let tenth = 0; !guard.isCancelled(); tenth++) {
+        clock.advance(delayOf(tenth));
+        guard.count(STEPS);
+      }
+    });
+    return ["stopped", guard.workMs];
+  } catch {
+    return ["aborted", guard.workMs];
+  }
+}
+
+Deno.test("a query is stopped and a write is aborted after the same work, even if the code is cold", () => {
+  for (const delayMs of [0, 0.1, 0.25]) {
+    deepStrictEqual(endOf("query", () => delayMs), ["stopped", STOP.workMs + 0.1]);
+    deepStrictEqual(endOf("write", () => delayMs), ["aborted", ABORT.workMs]);
+  }
 });
 
-Deno.test("RunGuard does not count one preemption against a statement, but does count a second", () => {
-  const guard = new RunGuard();
-  const isStopped = (...preemptedAt: number[]): boolean => {
-    guard.begin(1);
-    let nowMs = 0;
-    return Array.from({ length: 200 }, (_, check) => nowMs += preemptedAt.includes(check) ? 20 : 0.002)
-      .some((timeMs) => guard.isCancelled(timeMs));
-  };
-  deepStrictEqual(
-    [isStopped(10), isStopped(100), isStopped(10, 100), isStopped(100)],
-    [false, false, true, false],
-  );
+Deno.test("a slow disk ends a run early, but one preemption does not", () => {
+  deepStrictEqual([endOf("query", () => 4), endOf("write", () => 4)], [["stopped", 0.6], ["aborted", 1]]);
+  deepStrictEqual(endOf("query", (tenth) => tenth === 3 ? 500 : 0), ["stopped", STOP.workMs + 0.1]);
+  deepStrictEqual(endOf("query", (tenth) => tenth === 3 || tenth === 5 ? 20 : 0), ["stopped", 0.6]);
 });
 
-Deno.test("an inline statement never blocks the main thread, regardless of its data and parameters", async () => {
+Deno.test("RunGuard counts each run separately, and nothing between runs", () => {
+  const guard = new RunGuard(new ManualClock());
+  throws(() => guard.write(() => guard.count(Infinity)), /too much time or memory/);
+  guard.count(Infinity);
+  deepStrictEqual([guard.takeWorkMs(), guard.takeWorkMs()], [ABORT.workMs, 0]);
+  guard.query(() => (guard.count(2 * STEPS_PER_MS), guard.isCancelled()));
+  strictEqual(guard.wasStopped, true);
+  strictEqual(guard.query(() => guard.isCancelled()), false);
+});
+
+Deno.test("an inline statement reads a bounded number of pages, regardless of its data and parameters", async () => {
   const runs = await ShortRuns.open();
-  let stopped = 0;
+  const outcomes: string[] = [];
   for (let seed = 1; seed <= SEEDS; seed++) {
     for (const { sql, outcome, pageReads } of await runs.run(seed)) {
-      // The first page is read without polling the guard.
-      ok(pageReads <= EXTENSION.checksMax + 1, `seed ${seed}: ${pageReads} pages for ${sql}`);
-      notStrictEqual(outcome, "engine_failed", sql);
-      if (outcome === "cancelled") stopped++;
+      ok(
+        pageReads <= (/^(SELECT|WITH)/.test(sql) ? 400 : 2_500),
+        `seed ${seed}: ${pageReads} pages for ${sql}`,
+      );
+      outcomes.push(outcome);
     }
   }
-  ok(stopped > SEEDS / 2, "many of the statements should need stopping");
+  for (const outcome of ["ok", "cancelled", "engine_failed"]) {
+    ok(outcomes.filter((each) => each === outcome).length > SEEDS / 4, outcome);
+  }
 });

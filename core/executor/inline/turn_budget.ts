@@ -1,3 +1,4 @@
+import type { MaybePromise } from "../../base/async/maybe_promise.ts";
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock, EndOfTurn } from "../../base/ports.ts";
 
@@ -15,6 +16,7 @@ export class TurnBudget {
   readonly #onRenewed: () => void;
   #spentMs: Milliseconds = 0;
   #isWatching = false;
+  #isDelayed = false;
   /** The work that waits for a later turn, by database. The databases alternate, in the map's order. */
   readonly #waiting = new Map<object, (() => void)[]>();
   #waitingCount = 0;
@@ -30,14 +32,21 @@ export class TurnBudget {
     return this.#spentMs >= TURN_MS_MAX;
   }
 
-  spend(milliseconds: Milliseconds): void {
+  /** Whether this turn included a delay. Its length then shows no load that executors should share. */
+  get isDelayed(): boolean {
+    return this.#isDelayed;
+  }
+
+  /** @param isDelay whether the time went into opening a session, or was wasted */
+  spend(milliseconds: Milliseconds, isDelay = false): void {
     this.#spentMs += milliseconds;
+    this.#isDelayed ||= isDelay;
     if (this.#isWatching || this.#spentMs < WATCH_AFTER_MS) return;
     this.#isWatching = true;
     this.#endOfTurn(() => {
       const { isSpent } = this;
       this.#spentMs = 0;
-      this.#isWatching = false;
+      this.#isWatching = this.#isDelayed = false;
       if (isSpent) this.#onRenewed();
     });
   }
@@ -48,7 +57,7 @@ export class TurnBudget {
   }
 
   /** Runs the work in a later turn, after the database's earlier work. */
-  later<T>(database: object, work: () => T): Promise<T> {
+  later<T>(database: object, work: () => MaybePromise<T>): Promise<T> {
     if (this.#waitingCount++ === 0) this.#continueSoon();
     return new Promise((resolve) => {
       this.#waiting.getOrInsert(database, []).push(() => resolve(Promise.try(work)));

@@ -64,7 +64,7 @@ interface PoolQueryFields extends InlineQuery, Pick<ReadJobFields, "caller" | "p
 
 type Unsent<M> = Omit<
   M,
-  "jobId" | "databaseId" | "isNew" | "updates" | "segments" | "schemaCookie" | "replay"
+  "jobId" | "databaseId" | "isNew" | "updates" | "segments" | "replay"
 >;
 
 interface OpensSession {
@@ -167,8 +167,8 @@ export interface WriterJob extends Spilling {
   readonly work: WriterWork;
   readonly queuedMs: Milliseconds;
   lane: ReadLane;
-  /** The schema version under which the work may run inline, or undefined if it needs an executor. */
-  schemaCookie: number | undefined;
+  /** Whether the work may be tried on the main thread. */
+  isInline: boolean;
   /** See `TransactionMessage`. */
   replay?: readonly ReplayedStep[] | undefined;
   readonly settle: (outcome: WriteResults | TransactionResults | Error) => void;

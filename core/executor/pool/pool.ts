@@ -6,13 +6,7 @@ import type { CancelSignal } from "../../base/ports.ts";
 import type { BranchOrder, CheckpointOrder } from "../../pages/checkpoint_plan.ts";
 import type { CheckedFile } from "../../sql/check_file.ts";
 import type { Database, View } from "../../pages/database.ts";
-import type {
-  InlineSql,
-  MessageFromExecutor,
-  TransactionResults,
-  UnpackMessage,
-  WriteResults,
-} from "../messages.ts";
+import type { MessageFromExecutor, TransactionResults, UnpackMessage, WriteResults } from "../messages.ts";
 import { CallCounts, LongestRun } from "../../sql/procedures/call_counts.ts";
 import { CodeDelivery } from "./code_delivery.ts";
 import { QueryCosts } from "../scheduling/costs.ts";
@@ -177,9 +171,42 @@ export class SqlPool {
         ? undefined
         : this.readInline(view.database, query, view.index);
     const local = this.#local;
-    const waits = local?.shouldWait(view.database) === true &&
-      this.inlineSql(view.database, query) !== undefined;
-    return waits ? local.turn.later(view.database, run) : run();
+    if (local === undefined) return undefined;
+    const { database } = view;
+    const inTurn = (
+      work: () => MaybePromise<EncodedFields | undefined>,
+    ): MaybePromise<EncodedFields | undefined> =>
+      local.shouldWait(database) && this.mayReadInline(database, query)
+        ? local.turn.later(database, work)
+        : work();
+    const afterOpening = (): MaybePromise<EncodedFields | undefined> => {
+      if (signal?.aborted === true || view.isExpired || !this.mayReadInline(database, query)) {
+        return undefined;
+      }
+      local.openFor(database, query);
+      return local.opening(database)?.then(() => inTurn(run));
+    };
+    return inTurn(() => run() ?? afterOpening());
+  }
+
+  /**
+   * Repeats `readInline` if it failed only because the database's reader is being opened, or because another database
+   * has delayed this turn. An executor would have to open a session too, and may first have to start.
+   * @param read runs the query inline, and returns undefined if that fails
+   * @returns undefined if an executor must run the query
+   */
+  readAfterDelay<T>(
+    database: Database,
+    query: InlineQuery,
+    read: () => T | undefined,
+  ): Promise<T | undefined> | undefined {
+    const local = this.#local;
+    if (local === undefined || !this.mayReadInline(database, query)) return undefined;
+    const { turn } = local;
+    const waits = (): boolean => turn.isDelayed && turn.shouldWait(database);
+    const afterOpening = (): Promise<T | undefined> | undefined =>
+      local.opening(database)?.then(() => waits() ? turn.later(database, read) : read());
+    return waits() ? turn.later(database, () => read() ?? afterOpening()) : afterOpening();
   }
 
   /** Like `readInline`, for a result that may be discarded. The returned function counts the query and returns its result. */
@@ -189,9 +216,9 @@ export class SqlPool {
     return run && (() => local!.accept(run));
   }
 
-  /** Returns the approval to run a query inline, for a serving process. */
-  inlineSql(database: Database, query: InlineQuery): InlineSql | undefined {
-    return this.#localFor(database, query)?.inlineSql(database, query);
+  /** Whether a query would be tried inline. */
+  mayReadInline(database: Database, query: InlineQuery): boolean {
+    return this.#localFor(database, query)?.mayRead(database, query) === true;
   }
 
   #localFor(database: Database, query: InlineQuery): LocalExecutor | undefined {
@@ -332,6 +359,7 @@ export class SqlPool {
   tick(): void {
     const now = this.#options.clock.nowMs();
     this.#excuseStall(now);
+    this.#local?.writers.tick(now);
     this.#executors.hasSeveralDatabases = this.#options.hasSeveralDatabases?.() ?? false;
     this.#readers.rejectLate(now);
     this.#readers.holders.expire(now);
@@ -426,8 +454,6 @@ export class SqlPool {
         this.supervisor.onReady(slot);
         return this.#dispatch();
       case "read_results":
-        this.#local?.addInlineSql(message.inlineSql);
-        this.#local?.adoptReaders(slot, message.inlineSql);
         this.#readers.onResults(slot, message);
         return this.#dispatch();
       case "result_part":
@@ -438,7 +464,6 @@ export class SqlPool {
       case "write_results":
       case "transaction_results":
         this.#writers.onResults(slot, message);
-        this.#local?.addInlineSql(message.inlineSql);
         // Queries and writes alternate. After a write batch, waiting queries have priority. After queries,
         // waiting writes have priority.
         this.#readers.dispatch();

@@ -268,7 +268,7 @@ Deno.test("SqlPool opens a writer session once, and reopens it after a crash (pr
   const bench = new PoolFixture(1);
   const [executor] = bench.executors;
   executor!.answer({ kind: "ready" });
-  const endings = [{}, { diedAt: 0 }, { isSessionLost: true }, {}];
+  const endings = [{}, { diedAt: 0 }, { diedAt: -1 }, {}];
   for (const ending of endings) {
     bench.write(11);
     executor!.finishWrite(ending);

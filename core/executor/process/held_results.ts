@@ -1,6 +1,6 @@
 import type { Milliseconds } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { InlineSql, MessageFromExecutor, Outcome } from "../messages.ts";
+import type { MessageFromExecutor, Outcome } from "../messages.ts";
 import { packResponses } from "../packed_results.ts";
 import type { EncodedFields } from "../../sql/values.ts";
 import type { Tally } from "../../sql/statistics/tally.ts";
@@ -20,7 +20,6 @@ export class HeldResults {
   #jobIds: number[] = [];
   #cpuMs: Milliseconds[] = [];
   #outcomes: Outcome<EncodedFields>[] = [];
-  #inlineSql: InlineSql[] = [];
   readonly #tallies: (readonly Tally[])[] = [];
   #sinceMs: Milliseconds = 0;
   /** The time limit of the oldest query whose result has not been sent. */
@@ -44,7 +43,6 @@ export class HeldResults {
     jobId: number,
     cpuMs: Milliseconds,
     outcome: Outcome<EncodedFields>,
-    foundSql?: InlineSql,
     tallies: readonly Tally[] = [],
   ): void {
     if (this.#jobIds.length === 0) this.#sinceMs = this.#clock.nowMs();
@@ -52,7 +50,6 @@ export class HeldResults {
     this.#cpuMs.push(cpuMs);
     this.#tallies.push(tallies);
     this.#outcomes.push(outcome);
-    if (foundSql !== undefined) this.#inlineSql.push(foundSql);
   }
 
   /**
@@ -65,18 +62,16 @@ export class HeldResults {
 
   send(): void {
     if (this.#jobIds.length === 0) return;
-    const [jobIds, cpuMs, inlineSql] = [this.#jobIds, this.#cpuMs, this.#inlineSql];
+    const [jobIds, cpuMs] = [this.#jobIds, this.#cpuMs];
     const responses = packResponses(this.#outcomes);
     this.#jobIds = [];
     this.#cpuMs = [];
     this.#outcomes = [];
-    this.#inlineSql = [];
     this.#post({
       kind: "read_results",
       jobIds,
       cpuMs,
       responses,
-      inlineSql,
       tallies: this.#tallies.splice(0),
     });
   }

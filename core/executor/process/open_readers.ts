@@ -8,7 +8,7 @@ import { LogPageSource } from "../../pages/log_page_source.ts";
 import type { OpenFiles } from "../../pages/open_files.ts";
 import type { PageCorruption } from "../../pages/page_corruption.ts";
 import { ChangeReader } from "../../sql/changes/change_reader.ts";
-import type { AddedFunctions, EngineFor } from "../../sql/engine.ts";
+import type { AddedFunctions, EngineFor, WorkLimit } from "../../sql/engine.ts";
 import { fileSource, lacksSchema, type PageSource, storesUtf16 } from "../../sql/page_source.ts";
 import type { SessionKind } from "../pool/job.ts";
 import type { PagesJob } from "../messages.ts";
@@ -31,6 +31,8 @@ export interface OpenReadersOptions extends ProcedureOptions, SpillOptions {
   /** SQL functions in addition to SQLite's built-in functions. */
   readonly functions?: AddedFunctions | undefined;
   readonly cancel: CancelFlag;
+  /** See `ReaderSessionOptions`. Set on the main thread. */
+  readonly workLimit?: WorkLimit | undefined;
   readonly segments: SegmentReader;
   readonly openFiles: OpenFiles;
   readonly sessions: OpenSessions;

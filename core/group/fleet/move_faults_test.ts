@@ -6,6 +6,7 @@ import { before, FleetClusters } from "../../../tests/support/fleet_clusters.ts"
 import { LIMITS as SMALL_LIMITS } from "../../../tests/support/large_transactions.ts";
 import { MemoryObjectStore } from "../../../tests/support/memory_object_store.ts";
 import type { NodeTuning } from "../../../tests/support/node_cluster.ts";
+import { sleep } from "../../base/async/sleep.ts";
 import { NodeError } from "../../base/errors.ts";
 
 const AS_ARRAYS = { format: "json", rowShape: "arrays", timeoutMs: 10_000 } as const;
@@ -244,6 +245,7 @@ Deno.test("a move whose view expires before the comparison can start over, even 
     const { published } = database;
     while (database.checkpoint.index < published) {
       await a.write(1, "UPDATE t SET body = randomblob(100000)");
+      await sleep(fleet.clock, 5);
     }
   });
   await rejects(fleet.finish(fleet.beginMove("main", "a", "b", { source })), { code: "view_expired" });

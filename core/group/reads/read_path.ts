@@ -146,7 +146,14 @@ export class ReadPath {
     if (ahead?.index === this.#deps.store.publishedIndex && request.signal?.aborted !== true) {
       return { fields: ahead.accept(), index: ahead.index, ageMs: 0 };
     }
-    return this.#queryInline(request, true) ?? await this.#queryExecutor(request, undefined, deadlineMs);
+    return this.#queryInline(request, true) ?? await this.#queryAfterDelay(request) ??
+      await this.#queryExecutor(request, undefined, deadlineMs);
+  }
+
+  #queryAfterDelay(request: QueryRequest): Promise<QueryResponse | undefined> | undefined {
+    const database = request.isDescribed ? undefined : this.findInline(request.database);
+    return database &&
+      this.#deps.pool.readAfterDelay(database, request, () => this.#queryInline(request, true));
   }
 
   #reachFor(

@@ -270,7 +270,7 @@ Deno.test("a dropped database does not appear empty after a crash loses the comm
   await cluster.until(() => !cluster.member(3).disk.exists("db/main.db"));
   cluster.network.partition([3], [1, 2]);
   await cluster.restart(3);
-  const read = () => cluster.rows(3, "SELECT name FROM sqlite_schema", { level: "stale" });
+  const read = () => cluster.rows(3, "SELECT count(*) FROM filler", { level: "stale" });
   await rejects(read(), { code: "index_not_reached" });
   cluster.network.partition([3], [1, 2], false);
   await cluster.until(() => cluster.node(3).isReady());

@@ -1,11 +1,9 @@
-import type { DatabaseId, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import { isFromOtherLog } from "../../base/history/index_range.ts";
 import type { Clock, EndOfTurn } from "../../base/ports.ts";
 import { RecentMap } from "../../base/collections/recent_map.ts";
 import { ExecutorCore, type ExecutorCoreOptions } from "../../executor/process/executor_core.ts";
 import { InlineRunner } from "../../executor/inline/inline_runner.ts";
-import { DISPLACE_EVERY_MS } from "../../executor/inline/local_executor.ts";
-import type { InlineSql } from "../../executor/messages.ts";
 import { TurnBudget } from "../../executor/inline/turn_budget.ts";
 import type { QueryRequest, QueryResponse } from "../../service/sql.ts";
 import type { EncodedFields } from "../../sql/values.ts";
@@ -23,11 +21,12 @@ import { collect, type Tally } from "../../sql/statistics/tally.ts";
 interface BorrowedViewsOptions extends
   Pick<
     ExecutorCoreOptions,
-    "engineFor" | "disk" | "random" | "sessionBytesMax" | "formats" | "functions"
+    "engineFor" | "disk" | "random" | "formats" | "functions"
   > {
   readonly clock: Clock;
   readonly endOfTurn: EndOfTurn;
   readonly cacheKib: number;
+  readonly sessionBytesMax: number;
   /** Calls `LentViews.lend`. The update arrives through `apply` before the promise resolves. */
   readonly ask: (request: ViewRequest) => Promise<void>;
   readonly readNotice: () => Notice;
@@ -49,7 +48,7 @@ export class BorrowedViews {
   readonly #core: ExecutorCore;
   readonly #runner: InlineRunner;
   readonly #turn: TurnBudget;
-  /** The database that each name had when one of its queries was last approved. */
+  /** The database that each name had when the main process last ran one of its queries. */
   readonly #databases = new RecentMap<string, DatabaseId>(NAMES_MAX);
   readonly #views = new Map<DatabaseId, LentView>();
   /** Linearizable reads ask separately, so that a lost quorum does not delay other reads. */
@@ -59,19 +58,18 @@ export class BorrowedViews {
   /** Whether an update failed halfway. The lender never repeats a message, so the page indexes stay incomplete. */
   #isBroken = false;
   readonly #opening = new Set<DatabaseId>();
-  #nextOpenMs: Milliseconds = -Infinity;
   readonly #counts = new Map<string, number>();
   #timesMs: Milliseconds[] = [];
   readonly #tallies = new Map<DatabaseId, Tally[]>();
 
   constructor(options: BorrowedViewsOptions) {
     this.#options = options;
-    this.#runner = new InlineRunner(options.clock);
+    this.#runner = new InlineRunner(options.clock, options.sessionBytesMax);
     const { clock, endOfTurn, cacheKib, ask } = options;
     this.#turn = new TurnBudget(clock, endOfTurn, () => {});
     this.#core = new ExecutorCore({
       ...options,
-      ...this.#runner.coreOptions(clock, cacheKib),
+      ...this.#runner.coreOptions(cacheKib),
       // A corrupt page is not reported here. The node reruns the query, reads the same page and repairs it.
       post: () => {},
     });
@@ -108,10 +106,9 @@ export class BorrowedViews {
     this.#isBroken = false;
   }
 
-  /** Allows a query to run here from now on. */
-  approve(name: string, inline: InlineSql): void {
-    this.#databases.set(name, inline.databaseId);
-    this.#runner.statements.add(inline);
+  /** Lets a database's queries be tried here from now on. */
+  learn(name: string, id: DatabaseId): void {
+    this.#databases.set(name, id);
   }
 
   /** Returns the result, or undefined if the node must run the query instead. The node also reports all errors. */
@@ -120,7 +117,7 @@ export class BorrowedViews {
     const id = this.#databases.get(name);
     if (level === "as_of" || id === undefined || this.#isBroken) return undefined;
     if (request.isDescribed || request.signal?.aborted) return undefined;
-    if (this.#runner.statements.schemaCookie(id, request) === undefined) return undefined;
+    if (!this.#runner.allows(id, request)) return undefined;
     const startMs = this.#options.clock.nowMs();
     const isFresh = !this.#isOutdated && startMs - (this.#update?.askedMs ?? -Infinity) < FRESH_MS_MAX;
     const run = (isEarlier: boolean) => this.#run(request, id, startMs, isEarlier);
@@ -180,23 +177,22 @@ export class BorrowedViews {
   }
 
   #read(view: LentView, request: QueryRequest): EncodedFields | undefined {
-    const schemaCookie = this.#runner.statements.schemaCookie(view.id, request);
-    if (schemaCookie === undefined) return undefined;
+    if (!this.#runner.allows(view.id, request)) return undefined;
     const session = this.#core.reader(view.id);
     if (session === undefined) return void this.#open(view);
-    const fields = this.#runner.query(session, view.id, request, view.viewIndex, schemaCookie);
+    const fields = this.#runner.query(session, view.id, request, view.viewIndex);
     // Measure the session again, because the query may have enlarged it.
     this.#core.reader(view.id);
     return fields;
   }
 
   async #open(view: LentView): Promise<void> {
-    const nowMs = this.#options.clock.nowMs();
-    if (this.#opening.has(view.id) || (!this.#core.hasSpace && nowMs < this.#nextOpenMs)) return;
-    this.#nextOpenMs = nowMs + DISPLACE_EVERY_MS;
+    if (this.#opening.has(view.id) || !this.#runner.mayOpen(this.#core)) return;
     this.#opening.add(view.id);
     // If the session cannot be opened, the node keeps running the database's queries.
-    await this.#core.openReader(view.id).catch(() => {});
+    const viewIndex = (): LogIndex | undefined =>
+      this.#isBroken ? undefined : this.#views.get(view.id)?.viewIndex;
+    await this.#runner.open(this.#core, view.id, viewIndex).catch(() => {});
     this.#opening.delete(view.id);
   }
 }

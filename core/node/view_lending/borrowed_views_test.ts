@@ -94,7 +94,13 @@ Deno.test("a borrower leaves point-in-time, described, canceled and failing quer
     signal.abort();
     const asOf = { level: "as_of", asOf: { index: 1 } } as const;
     for (
-      const options of [asOf, { isDescribed: true }, { signal }, { parameters: [] }, { sql: "SELECT 1" }]
+      const options of [
+        asOf,
+        { isDescribed: true },
+        { signal },
+        { parameters: [] },
+        { sql: "PRAGMA user_version" },
+      ]
     ) {
       strictEqual(await borrower.read(options), undefined, JSON.stringify(options));
     }
@@ -217,12 +223,11 @@ Deno.test("a name that moves to another database never returns the previous data
   });
 });
 
-Deno.test("a schema change ends a borrower's approval", async () => {
+Deno.test("a borrower sees a schema change", async () => {
   await withBorrower({}, async (cluster, borrower) => {
     await cluster.execute("ALTER TABLE t RENAME COLUMN v TO old");
     await cluster.execute("ALTER TABLE t ADD COLUMN v DEFAULT 5");
-    strictEqual(await borrower.read(), undefined);
-    deepStrictEqual((await borrower.warm()).values, all(5));
+    deepStrictEqual((await borrower.read())?.values, all(5));
   });
 });
 

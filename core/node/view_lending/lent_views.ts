@@ -1,6 +1,6 @@
-import type { LogIndex, Milliseconds } from "../../base/ids.ts";
+import type { DatabaseId, LogIndex, Milliseconds } from "../../base/ids.ts";
 import { SETTINGS_DATABASE } from "../../base/settings.ts";
-import type { InlineSql, MessageToExecutor } from "../../executor/messages.ts";
+import type { MessageToExecutor } from "../../executor/messages.ts";
 import { type Executor, ExecutorSlot } from "../../executor/pool/slots.ts";
 import type { View } from "../../pages/database.ts";
 import type { QueryRequest } from "../../service/sql.ts";
@@ -128,11 +128,11 @@ export class LentViews {
     return counterOf(this.#notice, "settings");
   }
 
-  /** Returns the approval to run this query inline, if an executor has given one. */
-  approvalOf(request: QueryRequest): InlineSql | undefined {
+  /** Returns the ID of the query's database if the query would be tried inline. */
+  inlineDatabaseOf(request: QueryRequest): DatabaseId | undefined {
     const { pool, group } = this.#node.member;
     const database = group.reads.findInline(request.database);
-    return database && pool.inlineSql(database, request);
+    return database && pool.mayReadInline(database, request) ? database.id : undefined;
   }
 
   /** Adds the borrower's queries to the node's statistics. */

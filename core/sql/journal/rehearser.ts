@@ -69,11 +69,6 @@ export class Rehearser {
     this.#rowids = new ReservedRowids(session, "view");
   }
 
-  /** The foreign key mode of the latest rehearsal. */
-  get hasForeignKeys(): boolean {
-    return this.#hasForeignKeys;
-  }
-
   /** Whether the running rehearsal must stop. */
   isTooMuch(nowMs: Milliseconds): boolean {
     return this.#wasTooMuch = nowMs > this.#untilMs ||

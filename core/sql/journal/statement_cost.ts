@@ -25,7 +25,7 @@ export function withCost<T>(
   const [{ operations }, startMs] = [meter, clock.nowMs()];
   const result = run();
   const ms = clock.nowMs() - startMs;
-  // An inline statement has no slow operation, so it can only have been preempted.
+  // An inline statement is aborted long before this time, so it can only have been preempted.
   const timed = ms < TIMED_MS_MIN || meter.isInline ? 0 : ms * OPERATIONS_PER_MS;
   return [result, STATEMENT_COST + Math.max(meter.operations - operations, timed)];
 }

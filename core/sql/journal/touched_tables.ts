@@ -6,7 +6,6 @@ import { cacheKeyOf, type SqlWithOptions } from "../../sql_text/statement_option
 import { insertOf } from "../../sql_text/insert_statement.ts";
 import type { CompiledStatement } from "../compiled_statement.ts";
 import type { EngineStatement } from "../engine.ts";
-import { explaining } from "../policy/inline_program.ts";
 import type { SqlSession } from "../sql_session.ts";
 import { normalizedText } from "../statistics/normalized_text.ts";
 import type { JournalEntry } from "./journal_entry.ts";
@@ -234,4 +233,10 @@ export class TouchedTables {
 
 function overlap(a: readonly string[], b: readonly string[]): boolean {
   return a.some((table) => b.includes(table));
+}
+
+/** Returns the EXPLAIN of a statement. It keeps MySQL's rules and dqlite's settings, which change the program. */
+function explaining({ sql, options }: SqlWithOptions): SqlWithOptions {
+  const { hasMysqlRules, dqliteSettings } = options ?? {};
+  return { sql: `EXPLAIN ${sql}`, options: { hasMysqlRules, dqliteSettings } };
 }

@@ -90,6 +90,7 @@ const NO_TABLES: readonly string[] = [];
 const RANDOM_FUNCTION = /^random(blob)?$/i;
 const COUNTER_FUNCTION = /^(last_insert_rowid|changes)$/i;
 const SCHEMA_TABLE = /^sqlite_(temp_)?master$/;
+const PRAGMA_TABLE = /^pragma_/i;
 const RAW_PAGE_TABLE = /^(sqlite_dbpage|dbstat)$/i;
 
 /** Names reserved for walraft, including the shadow tables of a virtual table named `walraft`. */
@@ -149,10 +150,10 @@ export interface StatementFacts {
   readonly counterCallers: readonly string[];
   /** Whether the statement reads raw pages, including the database header. */
   readonly readsRawPages: boolean;
+  /** Whether the statement reads a table-valued PRAGMA function. */
+  readonly readsPragma: boolean;
   /** Whether the statement, or one of its views or triggers, uses LIKE. Indexes and constraints do not count. */
   readonly callsLike: boolean;
-  /** Whether the statement, or one of its views or triggers, calls `json_group_array`. */
-  readonly collectsJson: boolean;
 }
 
 /**
@@ -184,8 +185,8 @@ export class StatementPolicy {
   #volatileFunction: string | undefined;
   #counterCallers = NO_TABLES;
   #readsRawPages = false;
+  #readsPragma = false;
   #callsLike = false;
-  #collectsJson = false;
   readonly #isVolatile: (name: string) => boolean;
   /**
    * The number of PRAGMAs that users' statements have compiled. A table-valued PRAGMA function compiles one
@@ -236,9 +237,9 @@ export class StatementPolicy {
       this.#counterCallers = [...this.#counterCallers, inner];
     }
     this.#readsRawPages ||= action === Action.read && RAW_PAGE_TABLE.test(first);
+    this.#readsPragma ||= action === Action.read && PRAGMA_TABLE.test(first);
     if (action === Action.read) this.onRead?.(first, second, inner);
     this.#callsLike ||= action === Action.function && second === "like";
-    this.#collectsJson ||= action === Action.function && second === "json_group_array";
     if (action === Action.savepoint) this.#savepoint = first as StatementFacts["savepoint"];
     const rejection = this.#reject(action, first, second, database);
     if (rejection === undefined) return this.#isSkipped(action, second, inner) ? "ignore" : "allow";
@@ -280,8 +281,8 @@ export class StatementPolicy {
     this.#volatileFunction = undefined;
     this.#counterCallers = NO_TABLES;
     this.#readsRawPages = false;
+    this.#readsPragma = false;
     this.#callsLike = false;
-    this.#collectsJson = false;
   }
 
   facts(): StatementFacts {
@@ -299,8 +300,8 @@ export class StatementPolicy {
       volatileFunction: this.#volatileFunction,
       counterCallers: this.#counterCallers,
       readsRawPages: this.#readsRawPages,
+      readsPragma: this.#readsPragma,
       callsLike: this.#callsLike,
-      collectsJson: this.#collectsJson,
     };
   }
 

@@ -12,6 +12,8 @@ import { body, type Bytes, FUNCTION_KIND, HEADER, I32, Section, section, text, t
 const [TABLE, A_LENGTH, A, B_LENGTH, B, AT, LEFT, RIGHT, DIFFERENCE] = [0, 1, 2, 3, 4, 5, 6, 7, 8];
 const FALLBACK_FUNCTION = 0;
 const OWN_FUNCTION = 1;
+/** The kernel counts no steps, so JavaScript compares longer strings. */
+const LONG_BYTES_LOG2 = 8;
 
 const loadByte = (address: Bytes, offset = 0): Bytes => [...address, Op.i32LoadByte, 0, offset];
 const apply = (op: number, left: number, right: number): Bytes => [...get(left), ...get(right), op];
@@ -42,12 +44,14 @@ function compare(): Bytes {
     ...set(AT, [...get(AT), Op.i32Const, 1, Op.i32Add]),
   ];
   const loop = [Op.loop, NO_RESULT, ...when(hasMore, [...step, Op.branch, 1]), Op.end];
-  return body([I32, I32, I32, I32], [...loop, ...apply(Op.i32Subtract, A_LENGTH, B_LENGTH)]);
+  const isLong = [...get(A_LENGTH), Op.i32Const, LONG_BYTES_LOG2, Op.i32ShiftRight];
+  const start = when(isLong, [...fallBack, Op.return]);
+  return body([I32, I32, I32, I32], [...start, ...loop, ...apply(Op.i32Subtract, A_LENGTH, B_LENGTH)]);
 }
 
 /**
  * Compiles the kernel, which exports `collateAscii`. It imports `host.memory`, and `host.collate` for strings that
- * differ in a byte outside ASCII.
+ * are long or differ in a byte outside ASCII.
  */
 export function compileCollationKernel(): WebAssembly.Module {
   return new WebAssembly.Module(Uint8Array.from([

@@ -45,7 +45,7 @@ export async function loadEngineAside(name: EngineName): Promise<EngineModule> {
     keep(name, await WebAssembly.compile(patchedFile(engineFile(name))));
 }
 
-function patchedFile(path: string | URL): Uint8Array<ArrayBuffer> {
+export function patchedFile(path: string | URL): Uint8Array<ArrayBuffer> {
   restoreProgramFiles();
   return letTableGrow(exposeStackPointer(readFileSync(path)));
 }

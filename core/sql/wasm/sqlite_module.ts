@@ -200,8 +200,10 @@ export interface SqliteInstance {
   readonly module: SqliteModule;
   /** See `EngineConnection.memoryBytes`. */
   readonly memoryBytes: number;
-  /** See `EngineConnection.allocatedBytes`. */
-  readonly allocatedBytes?: number;
+  /** The exception that ended the instance without passing through a callback of the connection. */
+  readonly failure?: unknown;
+  /** Counts the handling of this many bytes in JavaScript toward the connection's `WorkLimit`. */
+  countBytes?(bytes: number): void;
   /** See `EngineConnection.memory`. */
   readonly memory?: EngineMemory;
   /** Called after the last call into SQLite. An instance that is not intact must never be reused. */
@@ -226,7 +228,7 @@ export interface SqliteInstance {
 }
 
 /** Gives access to the module in which a connection currently runs. */
-export type ModuleSource = Pick<SqliteInstance, "module">;
+export type ModuleSource = Pick<SqliteInstance, "module" | "countBytes">;
 
 /** Compares two strings, given the length and address of each. */
 export type CompareCallback = (aLength: number, a: number, bLength: number, b: number) => number;

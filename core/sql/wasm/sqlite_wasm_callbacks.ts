@@ -1,4 +1,4 @@
-import type { EngineHost } from "../engine.ts";
+import { type EngineHost, ResultCode, StorageClass } from "../engine.ts";
 import { toInteger } from "./int64.ts";
 import type { Signature } from "./int64_adapter.ts";
 import type { PageCacheMethods } from "./selective_page_cache.ts";
@@ -10,6 +10,7 @@ import type {
   SqliteVfs,
 } from "./sqlite_module.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
+import type { SqliteWasmExports } from "./sqlite_wasm_module.ts";
 
 /** The signatures of the functions that C calls, in function table order. */
 export const CALLBACKS = {
@@ -47,6 +48,8 @@ export const CALLBACKS = {
 type CallbackName = keyof typeof CALLBACKS;
 
 const WORD_BYTES = 4;
+/** What JavaScript's work costs in SQLite's steps: each callback, and each byte of a page or of another value. */
+const STEPS = { call: 32, pageByte: 1 / 8, valueByte: 1 / 4 };
 /** The size of `sqlite3_file`, which holds only the pointer to its methods. */
 const FILE_BYTES = 4;
 /** Version 2 has `xCurrentTimeInt64` but no system call table. */
@@ -82,8 +85,34 @@ export class ConnectionCallbacks {
   readonly collations: CompareCallback[] = [];
   /** True while the engine runs its own SQL, which bypasses the authorizer. */
   isInternal = false;
+  /** See `SqliteInstance.failure`. */
+  failure: unknown = undefined;
 
-  constructor(readonly clock: EngineHost["clock"]) {}
+  constructor(readonly clock: EngineHost["clock"], public workLimit?: EngineHost["workLimit"]) {}
+
+  /** See `WorkLimit`. JavaScript may catch the exception, so every later step throws it again. */
+  count(steps: number): void {
+    if (this.failure !== undefined) throw this.failure;
+    try {
+      this.workLimit?.count(steps);
+    } catch (error) {
+      throw this.failure = error;
+    }
+  }
+
+  /** Counts a callback that handles values of this size. */
+  countBytes(bytes: number): void {
+    this.count(STEPS.call + bytes * STEPS.valueByte);
+  }
+
+  /** Throws if the connection has a `WorkLimit`. */
+  abortIfLimited(): void {
+    try {
+      this.workLimit?.abort();
+    } catch (error) {
+      throw this.failure ??= error;
+    }
+  }
 
   /**
    * Writes the `sqlite3_vfs` and `sqlite3_io_methods` structs into the instance's memory. They are never
@@ -142,53 +171,37 @@ export class SqliteWasmCallbacks {
     this.current = NO_CONNECTION;
   }
 
-  /** @param placeOf the `sqlite3_user_data` export, which returns a function's index in `sqlFunctions` */
-  functions(
-    placeOf: (context: number) => number,
-  ): Record<CallbackName, (...values: number[]) => number | void> {
-    const typed: { readonly [Name in keyof SqliteVfs & CallbackName]: SqliteVfs[Name] } = {
-      xOpen: (vfs, name, file, flags, flagsOut) => this.#open(vfs, name, file, flags, flagsOut),
-      xDelete: (vfs, name, sync) => this.#vfs.xDelete(vfs, name, sync),
-      xAccess: (vfs, name, flags, out) => this.#vfs.xAccess(vfs, name, flags, out),
-      xFullPathname: (vfs, name, bytesMax, out) => this.#vfs.xFullPathname(vfs, name, bytesMax, out),
-      xRandomness: (vfs, bytes, out) => this.#vfs.xRandomness(vfs, bytes, out),
-      xSleep: (vfs, microseconds) => this.#vfs.xSleep(vfs, microseconds),
-      xCurrentTime: (vfs, out) => this.#vfs.xCurrentTime(vfs, out),
-      xGetLastError: (vfs, bytes, out) => this.#vfs.xGetLastError(vfs, bytes, out),
-      xCurrentTimeInt64: (vfs, out) => this.#vfs.xCurrentTimeInt64(vfs, out),
-      xClose: (file) => this.#vfs.xClose(file),
-      xRead: (file, data, bytes, low, high) => this.#vfs.xRead(file, data, bytes, low, high),
-      xWrite: (file, data, bytes, low, high) => this.#vfs.xWrite(file, data, bytes, low, high),
-      xTruncate: (file, low, high) => this.#vfs.xTruncate(file, low, high),
-      xSync: (file, flags) => this.#vfs.xSync(file, flags),
-      xFileSize: (file, out) => this.#vfs.xFileSize(file, out),
-      xLock: (file, level) => this.#vfs.xLock(file, level),
-      xUnlock: (file, level) => this.#vfs.xUnlock(file, level),
-      xCheckReservedLock: (file, out) => this.#vfs.xCheckReservedLock(file, out),
-      xFileControl: (file, operation, argument) => this.#vfs.xFileControl(file, operation, argument),
-      xSectorSize: (file) => this.#vfs.xSectorSize(file),
-      xDeviceCharacteristics: (file) => this.#vfs.xDeviceCharacteristics(file),
+  functions(c: SqliteWasmExports): Record<CallbackName, (...values: number[]) => number | void> {
+    // A function's user data is its index in `sqlFunctions`.
+    const placeOf = c.sqlite3_user_data;
+    const authorize: AuthorizerCallback = (application, action, first, second, database, inner) => {
+      const { current } = this;
+      current.countBytes(0);
+      return current.isInternal ? 0 : current.authorize(application, action, first, second, database, inner);
     };
-    const authorize: AuthorizerCallback = (application, action, first, second, database, inner) =>
-      this.current.isInternal
-        ? 0
-        : this.current.authorize(application, action, first, second, database, inner);
     const progress = (): number => this.current.progress();
     // For a deleted row, SQLite passes the old rowid as the new one too.
-    const preupdate = (...[, , operation, schema, table, , , low, high]: number[]): void =>
+    const preupdate = (...[, , operation, schema, table, , , low, high]: number[]): void => {
+      this.current.countBytes(0);
       this.current.rowHook(operation!, table!, schema!, toInteger(low!, high!));
-    const runFunction = (context: number, count: number, values: number): void =>
-      this.current.sqlFunctions[placeOf(context)]!.run(context, count, values);
+    };
+    const runFunction = (context: number, count: number, values: number): void => {
+      const { current } = this;
+      if (current.workLimit !== undefined) current.countBytes(this.#argumentBytes(c, count, values));
+      current.sqlFunctions[placeOf(context)]!.run(context, count, values);
+    };
     const finishAggregate = (context: number): void =>
       this.current.sqlFunctions[placeOf(context)]!.finish!(context);
-    const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number =>
-      this.current.collations[place]!(aLength, a, bLength, b);
+    const collate = (place: number, aLength: number, a: number, bLength: number, b: number): number => {
+      this.current.countBytes(aLength + bLength);
+      return this.current.collations[place]!(aLength, a, bLength, b);
+    };
     const truncateCache = (cache: number, first: number): void =>
       this.pageCache.truncateCache(cache, first, this.#vfs.takeOutdatedPages());
     const resizeCache = (cache: number, pageCount: number): void =>
       this.pageCache.resizeCache(cache, pageCount);
     return {
-      ...typed,
+      ...this.#vfsFunctions(),
       authorize,
       progress,
       preupdate,
@@ -201,6 +214,50 @@ export class SqliteWasmCallbacks {
       CallbackName,
       (...values: number[]) => number | void
     >;
+  }
+
+  #vfsFunctions(): { readonly [Name in keyof SqliteVfs & CallbackName]: SqliteVfs[Name] } {
+    return {
+      xOpen: (vfs, name, file, flags, flagsOut) => this.#open(vfs, name, file, flags, flagsOut),
+      xDelete: (vfs, name, sync) => this.#vfs.xDelete(vfs, name, sync),
+      xAccess: (vfs, name, flags, out) => this.#vfs.xAccess(vfs, name, flags, out),
+      xFullPathname: (vfs, name, bytesMax, out) => this.#vfs.xFullPathname(vfs, name, bytesMax, out),
+      xRandomness: (vfs, bytes, out) => this.#vfs.xRandomness(vfs, bytes, out),
+      xSleep: (vfs, microseconds) => this.#vfs.xSleep(vfs, microseconds),
+      xCurrentTime: (vfs, out) => this.#vfs.xCurrentTime(vfs, out),
+      xGetLastError: (vfs, bytes, out) => this.#vfs.xGetLastError(vfs, bytes, out),
+      xCurrentTimeInt64: (vfs, out) => this.#vfs.xCurrentTimeInt64(vfs, out),
+      xClose: (file) => this.#vfs.xClose(file),
+      xRead: (file, data, bytes, low, high) => {
+        this.current.count(STEPS.call + bytes * STEPS.pageByte);
+        return this.#vfs.xRead(file, data, bytes, low, high);
+      },
+      xWrite: (file, data, bytes, low, high) => {
+        this.current.count(STEPS.call + bytes * STEPS.pageByte);
+        const code = this.#vfs.xWrite(file, data, bytes, low, high);
+        if (code === ResultCode.full) this.current.abortIfLimited();
+        return code;
+      },
+      xTruncate: (file, low, high) => this.#vfs.xTruncate(file, low, high),
+      xSync: (file, flags) => this.#vfs.xSync(file, flags),
+      xFileSize: (file, out) => this.#vfs.xFileSize(file, out),
+      xLock: (file, level) => this.#vfs.xLock(file, level),
+      xUnlock: (file, level) => this.#vfs.xUnlock(file, level),
+      xCheckReservedLock: (file, out) => this.#vfs.xCheckReservedLock(file, out),
+      xFileControl: (file, operation, argument) => this.#vfs.xFileControl(file, operation, argument),
+      xSectorSize: (file) => this.#vfs.xSectorSize(file),
+      xDeviceCharacteristics: (file) => this.#vfs.xDeviceCharacteristics(file),
+    };
+  }
+
+  #argumentBytes(c: SqliteWasmExports, count: number, values: number): number {
+    let bytes = 0;
+    for (let at = 0; at < count; at++) {
+      const value = this.#memory.words[values / WORD_BYTES + at]!;
+      const type = c.sqlite3_value_type(value);
+      if (type === StorageClass.text || type === StorageClass.blob) bytes += c.sqlite3_value_bytes(value);
+    }
+    return bytes;
   }
 
   /**

@@ -1,4 +1,5 @@
-import type { EngineHost } from "../engine.ts";
+import { POLL_IMPORT } from "./interruptible.ts";
+import type { SqliteWasmCallbacks } from "./sqlite_wasm_callbacks.ts";
 import type { SqliteWasmMemory } from "./sqlite_wasm_memory.ts";
 
 /** ENOSYS. WASI functions return this value, and system calls return its negation. */
@@ -23,13 +24,22 @@ type SystemCall = (...values: number[]) => number | void;
 export function sqliteWasmImports(
   wasm: WebAssembly.Module,
   memory: SqliteWasmMemory,
-  clock: EngineHost["clock"],
+  callbacks: SqliteWasmCallbacks,
+  stepsPerPoll: number,
 ): WebAssembly.Imports {
   const known: Record<string, SystemCall> = {
-    emscripten_resize_heap: (bytes) => memory.growTo(bytes! >>> 0) ? 1 : 0,
+    [POLL_IMPORT]: () => {
+      callbacks.current.count(stepsPerPoll);
+      return stepsPerPoll;
+    },
+    emscripten_resize_heap: (bytes) => {
+      if (memory.growTo(bytes! >>> 0)) return 1;
+      callbacks.current.abortIfLimited();
+      return 0;
+    },
     emscripten_get_heap_max: () => memory.bytesMax,
-    emscripten_date_now: () => clock.wallMs(),
-    emscripten_get_now: () => clock.wallMs(),
+    emscripten_date_now: () => callbacks.current.clock.wallMs(),
+    emscripten_get_now: () => callbacks.current.clock.wallMs(),
     environ_sizes_get: (count, bytes) => {
       memory.words[count! >> 2] = 0;
       memory.words[bytes! >> 2] = 0;

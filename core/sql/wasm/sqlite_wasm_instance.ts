@@ -33,14 +33,22 @@ const TEMPORARY_FILES = "PRAGMA temp_store = FILE";
  */
 const FORBIDDEN_MODULES = ["sqlite_dbpage", "sqlite_stmt", "bytecode", "tables_used"];
 const CHECKPOINT = "PRAGMA wal_checkpoint(TRUNCATE)";
+const EMPTY_CACHE = "PRAGMA shrink_memory";
+/**
+ * A larger session frees its cached pages when it is swapped out, and reuses their memory later. A rarely used
+ * database would otherwise keep growing until it needs an instance of its own.
+ */
+const CACHE_KEPT_BYTES_MAX = SWAPPED_HEAP_BYTES_MAX / 2;
+/** About 20 µs of work. */
+const STEPS_PER_POLL = 2_048;
 
 /**
  * The official SQLite build, from the npm package @sqlite.org/sqlite-wasm. Only the package's WebAssembly
  * file is used. Its JavaScript would set up a complete browser API on every start.
  */
-export function sqliteWasmEngine(wasm: WebAssembly.Module): EngineModule {
+export function sqliteWasmEngine(wasm: WebAssembly.Module, stepsPerPoll = STEPS_PER_POLL): EngineModule {
   const adapter = compileInt64Adapter({ calls: INT64_CALLS, callbacks: CALLBACKS });
-  const build = { wasm, adapter, collation: compileCollationKernel() };
+  const build = { wasm, adapter, collation: compileCollationKernel(), stepsPerPoll };
   const create = (host: EngineHost): WasmEngine => new WasmEngine(new SqliteWasmInstance(build, host), host);
   return {
     name: "sqlite-wasm",
@@ -60,13 +68,16 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
   readonly #build: SqliteWasmBuild;
   readonly #heapBytesMax: number;
   readonly #pool: InstancePool | undefined;
+  readonly #isBusy: EngineHost["isBusy"];
+  #db = 0;
   #runtime: SqliteWasmRuntime | undefined;
   /** The state as of the last `leave`. It is outdated while `#runtime` is set, and kept only for reuse. */
   #image: Uint8Array | undefined;
   #hasEnded = false;
 
-  constructor(build: SqliteWasmBuild, { clock, heapBytesMax, pool }: EngineHost) {
-    this.callbacks = new ConnectionCallbacks(clock);
+  constructor(build: SqliteWasmBuild, { clock, heapBytesMax, pool, isBusy, workLimit }: EngineHost) {
+    this.callbacks = new ConnectionCallbacks(clock, workLimit);
+    this.#isBusy = isBusy;
     this.#build = build;
     this.#heapBytesMax = heapBytesMax;
     this.#pool = pool;
@@ -74,6 +85,18 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
 
   get module(): SqliteModule {
     return this.#entered.module;
+  }
+
+  get failure(): unknown {
+    return this.callbacks.failure;
+  }
+
+  get isBusy(): boolean {
+    return this.#isBusy?.() === true;
+  }
+
+  countBytes(bytes: number): void {
+    this.callbacks.countBytes(bytes);
   }
 
   get #c(): SqliteWasmExports {
@@ -92,9 +115,28 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
     return this.#runtime = runtime;
   }
 
-  leave(runtime: SqliteWasmRuntime): void {
-    this.#replaceImage(runtime.save(this.#image));
+  leave(runtime: SqliteWasmRuntime): boolean {
+    try {
+      if (this.failure === undefined && runtime.heapBytes > CACHE_KEPT_BYTES_MAX) this.#emptyPageCache();
+      if (this.failure === undefined) this.#replaceImage(runtime.save(this.#image));
+    } catch (error) {
+      this.callbacks.failure ??= error;
+    }
     this.#runtime = undefined;
+    if (this.failure !== undefined) this.end(false);
+    return this.failure === undefined;
+  }
+
+  /** Runs during another connection's call, whose work limit must not end this connection. */
+  #emptyPageCache(): void {
+    const { callbacks } = this;
+    const { workLimit } = callbacks;
+    callbacks.workLimit = undefined;
+    try {
+      this.#internally(EMPTY_CACHE, (sql) => this.#c.sqlite3_exec(this.#db, sql, 0, 0, 0));
+    } finally {
+      callbacks.workLimit = workLimit;
+    }
   }
 
   #replaceImage(image: Uint8Array | undefined): void {
@@ -124,7 +166,7 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
     this.#runtime = undefined;
     this.#replaceImage(undefined);
     if (runtime === undefined) return;
-    if (isIntact && runtime.isReusable) runtime.release();
+    if (isIntact && this.failure === undefined && runtime.isReusable) runtime.release();
     else this.#pool?.remove(runtime);
   }
 
@@ -139,6 +181,7 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
   }
 
   configure(db: number): void {
+    this.#db = db;
     const code = this.#withText(TEMPORARY_FILES, (sql) => this.#c.sqlite3_exec(db, sql, 0, 0, 0));
     assert(code === ResultCode.ok, () => `Cannot configure the connection: SQLite returned ${code}`);
     for (const name of FORBIDDEN_MODULES) {
@@ -205,19 +248,24 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
    */
   checkpointTruncate(db: number): number {
     const { module } = this;
+    return this.#internally(CHECKPOINT, (sql) => {
+      const statementOut = module._sqlite3_malloc(4);
+      const prepared = module._sqlite3_prepare_v3(db, sql, -1, 0, statementOut, 0);
+      const statement = module.HEAP32[statementOut >> 2]!;
+      module._sqlite3_free(statementOut);
+      if (prepared !== ResultCode.ok) return prepared;
+      const isBusy = module._sqlite3_step(statement) === ResultCode.row &&
+        module._sqlite3_column_int64(statement, 0) !== 0;
+      const code = module._sqlite3_finalize(statement);
+      return code === ResultCode.ok && isBusy ? ResultCode.busy : code;
+    });
+  }
+
+  /** Like `#withText`, for the engine's own SQL, which bypasses the authorizer. */
+  #internally<T>(sql: string, work: (pointer: number) => T): T {
     this.callbacks.isInternal = true;
     try {
-      return this.#withText(CHECKPOINT, (sql) => {
-        const statementOut = module._sqlite3_malloc(4);
-        const prepared = module._sqlite3_prepare_v3(db, sql, -1, 0, statementOut, 0);
-        const statement = module.HEAP32[statementOut >> 2]!;
-        module._sqlite3_free(statementOut);
-        if (prepared !== ResultCode.ok) return prepared;
-        const isBusy = module._sqlite3_step(statement) === ResultCode.row &&
-          module._sqlite3_column_int64(statement, 0) !== 0;
-        const code = module._sqlite3_finalize(statement);
-        return code === ResultCode.ok && isBusy ? ResultCode.busy : code;
-      });
+      return this.#withText(sql, work);
     } finally {
       this.callbacks.isInternal = false;
     }
@@ -227,10 +275,9 @@ class SqliteWasmInstance implements SqliteInstance, Occupant {
     const space = text.length * UTF8_BYTES_PER_UNIT_MAX + 1;
     const pointer = this.module._sqlite3_malloc(space);
     writeText(this.module.HEAPU8, pointer, `${text}\0`, space);
-    try {
-      return work(pointer);
-    } finally {
-      this.module._sqlite3_free(pointer);
-    }
+    // After an exception, the instance must not be called again.
+    const result = work(pointer);
+    this.module._sqlite3_free(pointer);
+    return result;
   }
 }

@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { ResultCode } from "../engine.ts";
 import { type PooledInstance, SWAPPED_HEAP_BYTES_MAX } from "../instance_pool.ts";
+import { STEPS_EXPORT } from "./interruptible.ts";
 import { heapBytes, Layout, loadImage, saveConstants, saveImage } from "./memory_image.ts";
 import { moveStack, STACK_BYTES, stackPointerOf } from "./own_stack.ts";
 import { installSelectivePageCache } from "./selective_page_cache.ts";
@@ -24,6 +25,8 @@ export interface SqliteWasmBuild {
   readonly wasm: WebAssembly.Module;
   readonly adapter: WebAssembly.Module;
   readonly collation: WebAssembly.Module;
+  /** How many steps an interruptible build takes between two calls of `WorkLimit.count`. */
+  readonly stepsPerPoll: number;
   /** Recorded by the first instance. */
   initial?: { readonly constants: Uint8Array; readonly image: Uint8Array };
 }
@@ -31,8 +34,13 @@ export interface SqliteWasmBuild {
 /** The connection whose state is in a runtime's memory. */
 export interface Occupant {
   readonly callbacks: ConnectionCallbacks;
-  /** Called when the occupant must give up the runtime. It saves its state with `runtime.save`. */
-  leave(runtime: SqliteWasmRuntime): void;
+  /** See `EngineHost.isBusy`. */
+  readonly isBusy: boolean;
+  /**
+   * Called when the occupant must give up the runtime. It saves its state with `runtime.save`.
+   * @returns false if that failed, which ends the occupant and the runtime
+   */
+  leave(runtime: SqliteWasmRuntime): boolean;
 }
 
 /** One WebAssembly instance of the sqlite-wasm build. It holds the state of one connection at a time. */
@@ -45,15 +53,18 @@ export class SqliteWasmRuntime implements PooledInstance {
   readonly #initial: NonNullable<SqliteWasmBuild["initial"]>;
   readonly #stackPointer: WebAssembly.Global;
   readonly #stackTop: number;
+  /** Undefined unless the build is interruptible. */
+  readonly #steps: WebAssembly.Global | undefined;
   #occupant: Occupant | undefined;
 
   constructor(build: SqliteWasmBuild, heapBytesMax: number) {
     const memory = this.memory = new SqliteWasmMemory(heapBytesMax + STACK_BYTES);
     const callbacks = this.#callbacks = new SqliteWasmCallbacks(memory);
-    const clock = { wallMs: () => callbacks.current.clock.wallMs() };
-    const { exports } = new WebAssembly.Instance(build.wasm, sqliteWasmImports(build.wasm, memory, clock));
+    const imports = sqliteWasmImports(build.wasm, memory, callbacks, build.stepsPerPoll);
+    const { exports } = new WebAssembly.Instance(build.wasm, imports);
+    this.#steps = exports[STEPS_EXPORT] as WebAssembly.Global | undefined;
     const c = this.c = exports as unknown as SqliteWasmExports;
-    const functions = callbacks.functions(c.sqlite3_user_data);
+    const functions = callbacks.functions(c);
     const adapted = new WebAssembly.Instance(build.adapter, {
       calls: exports as Record<string, WebAssembly.ImportValue>,
       callbacks: functions,
@@ -125,6 +136,10 @@ export class SqliteWasmRuntime implements PooledInstance {
     return this.#occupant === undefined;
   }
 
+  get isBusy(): boolean {
+    return this.#occupant?.isBusy === true;
+  }
+
   /**
    * Whether another connection may use this runtime next. If the C stack is not empty, a call is either in
    * progress or was ended by a trap.
@@ -137,6 +152,8 @@ export class SqliteWasmRuntime implements PooledInstance {
   occupy(occupant: Occupant, image: Uint8Array | undefined): void {
     assert(this.isVacant, "The SQLite instance is occupied");
     loadImage(this.memory, image ?? this.#initial.image, this.#initial.constants);
+    // A connection's count must not depend on the previous occupant.
+    if (this.#steps !== undefined) this.#steps.value = 0;
     this.#occupant = occupant;
     this.#callbacks.current = occupant.callbacks;
   }
@@ -146,8 +163,7 @@ export class SqliteWasmRuntime implements PooledInstance {
   }
 
   vacate(): boolean {
-    if (!this.isReusable) return false;
-    this.#occupant?.leave(this);
+    if (!this.isReusable || this.#occupant?.leave(this) === false) return false;
     this.release();
     return true;
   }

@@ -17,12 +17,14 @@ const Flag = { null: 0x01, text: 0x02, integer: 0x04, real: 0x08, blob: 0x10 } a
 /** All of `Flag`, a real that is stored as an integer (0x20), and a blob with implied trailing zeros (0x400). */
 const TYPE_FLAGS = 0x43f;
 
+/** Encoding a longer value takes enough time to count toward a `WorkLimit`. */
+const LONG_BYTES = 64 * 1024;
 const REAL = new Float64Array(1);
 const REAL_HALVES = new Int32Array(REAL.buffer);
 
 /**
  * Passes the value at `address` to the sink.
- * @returns false, without using the sink, if SQLite must first convert the value
+ * @returns false, without using the sink, if SQLite must first convert the value, or if it is long
  */
 export function writeValue(module: SqliteModule, address: number, sink: ValueSink): boolean {
   const words = module.HEAP32;
@@ -33,7 +35,7 @@ export function writeValue(module: SqliteModule, address: number, sink: ValueSin
       sink.integer(toInteger(words[at + Field.low]!, words[at + Field.high]!));
       return true;
     case Flag.text:
-      if ((flags >> 16 & 0xff) !== UTF8_ENCODING) return false;
+      if ((flags >> 16 & 0xff) !== UTF8_ENCODING || words[at + Field.length]! > LONG_BYTES) return false;
       if (sink.textAt === undefined) sink.text(contents(words, at));
       else {
         const start = words[at + Field.address]! >>> 0;
@@ -46,6 +48,7 @@ export function writeValue(module: SqliteModule, address: number, sink: ValueSin
       sink.real(REAL[0]!);
       return true;
     case Flag.blob:
+      if (words[at + Field.length]! > LONG_BYTES) return false;
       sink.blob(contents(words, at));
       return true;
     case Flag.null:

@@ -120,10 +120,6 @@ class WaSqliteInstance implements SqliteInstance {
     return this.module.HEAPU8.length - STACK_BYTES;
   }
 
-  get allocatedBytes(): number {
-    return this.module._sqlite3_memory_used();
-  }
-
   /** This build never shares or reuses an instance. */
   end(_isIntact: boolean): void {}
 

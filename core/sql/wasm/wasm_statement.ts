@@ -228,6 +228,7 @@ export class WasmStatement implements EngineStatement {
     const length = this.#module._sqlite3_column_bytes(this.#pointer, column);
     if (length === 0) return EMPTY;
     if (pointer === 0) throw new SqliteError(ResultCode.noMemory, "out of memory", undefined);
+    this.#instance.countBytes?.(length);
     return this.#module.HEAPU8.subarray(pointer, pointer + length);
   }
 

@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { emptyDatabasePage, presentAsWal } from "../../pages/database_header.ts";
-import { type EngineFile, type EngineFileKind, type EngineFileSystem, READ_REJECTED } from "../engine.ts";
+import { type EngineFile, type EngineFileKind, type EngineFileSystem } from "../engine.ts";
 import { type BatchNumber, PageOverlay } from "./page_overlay.ts";
 import type { PageSource } from "../page_source.ts";
 import { TemporaryFile, type TemporarySpace } from "../temporary_file.ts";
@@ -54,14 +54,6 @@ export class WriterFiles implements EngineFileSystem {
     return this.#database.withFirstPage(this.wal.takePages(), batch);
   }
 
-  /**
-   * Sets a callback that is polled before each page read. If the callback returns true, SQLite gets an I/O
-   * error and rolls back. The rollback may need to read more pages.
-   */
-  set shouldStop(shouldStop: () => boolean) {
-    this.#database.shouldStop = shouldStop;
-  }
-
   /** Called after each commit. */
   set onCommit(onCommit: () => void) {
     this.#database.onCommit = onCommit;
@@ -86,7 +78,6 @@ class WriterDatabaseFile implements EngineFile {
   /** The generated page 1 of a new database. It is kept until `takePages` has returned it. */
   #firstPage: Uint8Array | undefined;
   #lastBatch: BatchNumber = 0;
-  shouldStop: () => boolean = () => false;
   onCommit: () => void = () => {};
 
   constructor(source: PageSource, pageSize: number, wal: WalMemory) {
@@ -111,7 +102,6 @@ class WriterDatabaseFile implements EngineFile {
   }
 
   read(into: Uint8Array, offset: number): number {
-    if (this.shouldStop()) return READ_REJECTED;
     const pageNumber = Math.floor(offset / this.#pageSize) + 1;
     if (pageNumber > this.#pageCount) return 0;
     const start = offset % this.#pageSize;

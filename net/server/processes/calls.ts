@@ -1,8 +1,7 @@
 /** The calls between a node's main process and one of its serving processes. */
 import type { BufferLimits } from "../../../core/base/resources/buffer_limits.ts";
-import type { Milliseconds } from "../../../core/base/ids.ts";
+import type { DatabaseId, Milliseconds } from "../../../core/base/ids.ts";
 import type { CancelSignal } from "../../../core/base/ports.ts";
-import type { InlineSql } from "../../../core/executor/messages.ts";
 import type { ExecutorSettings } from "../../../core/host/executor/executor_process.ts";
 import type {
   BorrowedReads,
@@ -20,8 +19,10 @@ import type { RelayClient, RelayServer } from "./relay_calls.ts";
 export interface ServingSettings extends
   Pick<
     ExecutorSettings,
-    "dataDirectory" | "record" | "nodeProcessId" | "nodeVersion" | "engine" | "engineFiles" | "log"
+    "dataDirectory" | "record" | "nodeProcessId" | "nodeVersion" | "log"
   > {
+  /** See `inlineEngineFile`. */
+  readonly engineFile: string;
   readonly http: HostPort;
   readonly tls: { readonly files: TlsFiles; readonly allowsClear: boolean } | undefined;
   readonly version: string;
@@ -67,11 +68,11 @@ export function commitTimeOf({ commitAgeMs }: Aged<object>, nowMs: Milliseconds)
 /** The methods of the main process. */
 export interface MainCalls extends RelayServer {
   admit(given: { readonly token: string | undefined }): Promise<TokenAdmission>;
-  /** Runs a query. If it may run inline, the response includes the approval. */
+  /** Runs a query. If it may run inline, the response includes the ID of its database. */
   query(
     given: Signed<QueryRequest>,
     signal: CancelSignal,
-  ): Promise<QueryResponse & { readonly inline: InlineSql | undefined }>;
+  ): Promise<QueryResponse & { readonly inlineDatabase: DatabaseId | undefined }>;
   write(given: Signed<WriteRequest>): Promise<Aged<WriteResponse>>;
   lend(request: ViewRequest): Promise<void>;
   /** See `BorrowPlaces`. */

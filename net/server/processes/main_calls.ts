@@ -47,7 +47,7 @@ export function sqlCalls(deps: MainCallsDeps): Pick<MainCalls, "admit" | "query"
       const rejection = responses.queryRejection(request.database, bytes);
       if (rejection !== undefined) throw rejection;
       charge(request.database, bytes);
-      return { ...response, inline: views.approvalOf(request) };
+      return { ...response, inlineDatabase: views.inlineDatabaseOf(request) };
     },
     async write({ request, token }) {
       const response = await (await nodeFor(token, request.database)).write(request);

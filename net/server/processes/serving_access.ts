@@ -112,7 +112,9 @@ export class ServingAccess extends Access {
 
   async #queryInMain({ signal, ...request }: QueryRequest, { token }: Admitted): Promise<QueryResponse> {
     const response = await this.#deps.main().call("query", { request, token }, signal);
-    if (response.inline !== undefined) this.#deps.views.approve(request.database, response.inline);
+    if (response.inlineDatabase !== undefined) {
+      this.#deps.views.learn(request.database, response.inlineDatabase);
+    }
     return response;
   }
 

@@ -30,10 +30,10 @@ export function startServing(
   file: ExecutorFile,
   settings: Omit<ServingSettings, "record" | "nodeProcessId" | "nodeVersion">,
 ): Child {
-  const { dataDirectory, engineFiles, tls, http } = settings;
+  const { dataDirectory, engineFile, tls, http } = settings;
   const certificates = Object.values(tls?.files ?? {}).filter((path) => path !== undefined);
   const command = childCommand(program, [
-    allow("read", dataDirectory, ...Object.values(engineFiles), ...certificates),
+    allow("read", dataDirectory, engineFile, ...certificates),
     `--allow-net=${formatHostPort(http)}`,
     "--unstable-net",
   ]);

@@ -1,4 +1,5 @@
 /** Sets up the servers for a run of the differential tester, and formats its report. */
+import type { InlineOptions } from "../../dqlite/wire_node.ts";
 import { withServer } from "../with_server.ts";
 import { Connection, type Product, startReference, startRelease } from "./servers.ts";
 import { Tester } from "./tester.ts";
@@ -13,6 +14,8 @@ export interface Options {
   /** The number of expressions per seed to run in a view, trigger, generated column and check. */
   readonly placements?: number | undefined;
   readonly shrinksMax: number;
+  /** Chooses between the main thread and the executors. By default, the node decides. */
+  readonly inline?: InlineOptions;
   /**
    * The loopback ports of running reference servers. If a port is omitted, that server is started from the
    * PATH.
@@ -43,7 +46,7 @@ export async function compare(options: Options, print: (report: string) => void)
     ? undefined
     : await open("walraft", await startRelease(options.release, stack));
   let counts: Tester["counts"] | undefined;
-  await withServer(undefined, async (port) => {
+  const use = async (port: number): Promise<void> => {
     using walraft = await Connection.open("walraft", port, database);
     const tester = new Tester({ walraft, mysql, mariadb, release }, options.shrinksMax);
     counts = tester.counts;
@@ -56,7 +59,8 @@ export async function compare(options: Options, print: (report: string) => void)
     } finally {
       print(reportOf(tester));
     }
-  });
+  };
+  await withServer(undefined, use, undefined, undefined, { inline: options.inline ?? {} });
   return counts!;
 }
 

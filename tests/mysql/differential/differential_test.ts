@@ -20,19 +20,26 @@ Deno.test("every accepted difference is documented", async () => {
   }
 });
 
-Deno.test({
-  name: "generated statements return MySQL's result, and fewer than 2% are unsupported",
-  ignore: isMysqlMissing || isMariadbMissing,
-  async fn() {
-    const [seeds, statements] = [[1, 2], 1_000];
-    let report = "";
-    const { failed, unsupported } = await compare(
-      { seeds, statements, placements: 5, shrinksMax: 3 },
-      (text) => {
-        report = text;
-      },
-    );
-    strictEqual(failed, 0, report);
-    ok(unsupported < 0.02 * seeds.length * statements, report);
-  },
-});
+for (
+  const [place, seed, inline] of [
+    ["inline", 1, { isEager: true }],
+    ["in executors", 2, { isOff: true }],
+  ] as const
+) {
+  Deno.test({
+    name: `generated statements return MySQL's result ${place}, and fewer than 2% are unsupported`,
+    ignore: isMysqlMissing || isMariadbMissing,
+    async fn() {
+      const statements = 1_000;
+      let report = "";
+      const { failed, unsupported } = await compare(
+        { seeds: [seed], statements, placements: 5, shrinksMax: 3, inline },
+        (text) => {
+          report = text;
+        },
+      );
+      strictEqual(failed, 0, report);
+      ok(unsupported < 0.02 * statements, report);
+    },
+  });
+}

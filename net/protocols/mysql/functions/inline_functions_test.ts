@@ -1,6 +1,6 @@
 /** Tests that MySQL's functions give the same results on the main thread as in an executor. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { ARGUMENT_LENGTH_MAX } from "../../../../core/sql/policy/inline_function.ts";
+import { ARGUMENT_LENGTH_MAX } from "../../../../core/sql/policy/inline_rules.ts";
 import type { Transaction } from "../../../../core/service/sql.ts";
 import type { SqlParameter } from "../../../../core/sql/values.ts";
 import { metric, NodeCluster } from "../../../../tests/support/node_cluster.ts";

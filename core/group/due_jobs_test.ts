@@ -64,5 +64,6 @@ Deno.test("a scrape queries no idle database, and only the leader reports jobs",
     deepStrictEqual(queried.filter((name) => name !== "tenant-3" && name !== "_walraft"), []);
 
     await client.transfer(2);
+    await pass(fixture, 100);
     deepStrictEqual([await scrape(fixture), (await scrape(fixture, 2))[0]], [[0], 7]);
   }));

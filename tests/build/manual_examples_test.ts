@@ -20,7 +20,7 @@ function commandsOf(page: string): string[] {
 }
 
 Deno.test(
-  "the examples for getting started and testing, and those in README.md, work",
+  "the examples for getting started, mounts and testing, and those in README.md, work",
   { ignore: await lacksFuse() },
   async () => {
     await using user = await NewUser.create();
@@ -46,6 +46,7 @@ Deno.test(
     const tutorial = commandsOf(read("docs/getting-started.md"));
     const readme = commandsOf(read("README.md"));
     ok(readme.length > 0, "the README has no examples");
+    const takeover = commandsOf(manualSection("mount.md", "Try a takeover"));
     const testing = [
       ...commandsOf(manualSection("typescript.md", "Testing an application")),
       `'${Deno.execPath()}' test -A --no-check local.test.mjs`,
@@ -53,7 +54,15 @@ Deno.test(
     // An adapter finds its ORM only if the project has a copy of the package, not a link to it.
     const kysely = config.imports.kysely.slice("npm:".length);
     const adapter = `npm install --ignore-scripts ${kysely}\nnode -e 'import("walraft/kysely")'`;
-    const script = [...tutorial.slice(0, -1), adapter, ...readme, ...tutorial.slice(-1), "wait", ...testing]
+    const script = [
+      ...tutorial.slice(0, -1),
+      adapter,
+      ...takeover,
+      ...readme,
+      ...tutorial.slice(-1),
+      "wait",
+      ...testing,
+    ]
       .join("\n")
       .replaceAll(":4009", `:${port + 6}`).replaceAll(":7009", `:${port + 7}`)
       .replace(/\b400([123])\b/g, (_, node) => String(port + Number(node) - 1));

@@ -177,10 +177,12 @@ Deno.test({
           await run("npm", ["install", "--ignore-scripts", "--no-audit", "--no-fund", spec], directory);
         }
         const section = manualSection("typescript.md", "Kysely and Drizzle");
-        const [kysely, drizzle, job] = [...section.matchAll(/^```ts\n(.*?)^```/gms)].map(([, text]) => text!);
+        const [kysely, drizzle, job, search] = [...section.matchAll(/^```ts\n(.*?)^```/gms)].map(([, text]) =>
+          text!
+        );
         const more = 'import "walraft/drizzle/migrator";\n// @ts-expect-error no such column\nrow?.missing;';
-        // The recipe for a job continues the Drizzle example.
-        for (const [i, text] of [kysely!, drizzle! + job].entries()) {
+        // The recipes for jobs continue the examples.
+        for (const [i, text] of [kysely! + search, drizzle! + job].entries()) {
           await Deno.writeTextFile(`${directory}/orm${i}.ts`, text.replace(EXAMPLE_URL, url) + more);
         }
         const options =
@@ -189,7 +191,10 @@ Deno.test({
         assert.equal(await run("node", ["orm0.js"], directory), "100\n");
         assert.equal(await run("node", ["orm1.js"], directory), "50\n");
         const { jobs } = connect(url, { database: "bank" });
-        assert.deepEqual((await jobs.list()).map(({ name }) => name), ["mail.welcome"]);
+        assert.deepEqual((await jobs.list()).map(({ name, data }) => [name, data]), [
+          ["memo.review", [{ rowid: 1 }]],
+          ["mail.welcome", { account: "travel" }],
+        ]);
         for await (const job of jobs("mail.welcome")) {
           assert.deepEqual(job.data, { account: "travel" });
           await job.done();

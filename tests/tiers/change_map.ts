@@ -51,7 +51,8 @@ export const CHANGE_MAP: Readonly<Record<string, string>> = {
   "core/sql_text/": "core/sql/ net/server/sessions/ scripts/",
 
   "net/cli/": "cluster/command_line cluster/special_files",
-  "net/cli/admin/": "cluster/access cluster/activity cluster/members cluster/quotas cluster/recover",
+  "net/cli/admin/":
+    "cluster/access cluster/activity cluster/members cluster/quotas cluster/recover docs/tenant_recipes",
   "net/cli/backup/":
     "archive/ cluster/export_load cluster/mount_backups cluster/restored_indexes cluster/undone",
   "net/cli/bench/": "cluster/bench",

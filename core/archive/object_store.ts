@@ -34,6 +34,11 @@ export interface ObjectStore {
   listDirectories(prefix: string): AsyncIterable<string>;
   /** Deletes objects. Missing objects are ignored. */
   remove(names: readonly string[]): Promise<void>;
+  /**
+   * Discards the data of interrupted writes, which no listing shows. It spares only this instance's writes in progress,
+   * so call it only while no other process may write.
+   */
+  removeUnfinished(): Promise<void>;
 }
 
 export interface PutOptions {

@@ -12,8 +12,8 @@ import type { NodeTuning } from "../server/serve_options.ts";
 interface OpenArchive {
   readonly options: { readonly archive?: ArchiveOptions };
   readonly volume?: VolumeGuard | undefined;
-  /** Aborts requests in flight. */
-  close(): void;
+  /** Aborts requests in flight, and discards the unfinished writes. */
+  close(): Promise<void>;
 }
 
 /**
@@ -26,7 +26,7 @@ export async function openArchive(
 ): Promise<OpenArchive> {
   const { archive: url, archiveEveryMs: everyMs, archiveKeepMs: keepMs, archiveRequests, dataDirectory } =
     tuning;
-  if (url === undefined) return { options: {}, close: () => {} };
+  if (url === undefined) return { options: {}, close: () => Promise.resolve() };
   const { openStore, SYSTEM_SOURCES } = await import("../common/object_stores/open_store.ts");
   const { LocalSites } = await import("./local_sites.ts");
   const closing = new AbortController();
@@ -47,7 +47,10 @@ export async function openArchive(
           sites: new LocalSites(dataDirectory, deps.events),
         },
       },
-      close: () => closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node is stopping`)),
+      close: () => {
+        closing.abort(new NodeError("archive_failed", `Cannot use ${url}: the node is stopping`));
+        return store.abortWrites();
+      },
     };
   } catch (cause) {
     throw new UsageError(messageOf(cause), { cause });

@@ -90,6 +90,7 @@ export class SimStore {
         await ask(() => this.#remove(done, slot, cluster));
         if (done !== names) throw failure("the response was lost");
       },
+      removeUnfinished: () => ask(() => memory.removeUnfinished()),
     };
   }
 

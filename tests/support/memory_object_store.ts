@@ -11,6 +11,8 @@ export interface StoredObject {
 export class MemoryObjectStore implements ObjectStore {
   readonly name = "memory";
   readonly objects = new Map<string, StoredObject>();
+  /** The interrupted writes that a test has added, by object name. */
+  readonly unfinished = new Map<string, Uint8Array>();
   /** A description of each request received. */
   readonly requests: string[] = [];
   /** The total number of objects that listings have returned. */
@@ -55,6 +57,12 @@ export class MemoryObjectStore implements ObjectStore {
   remove(names: readonly string[]): Promise<void> {
     this.requests.push(`remove ${names.join(" ")}`);
     for (const name of names) this.objects.delete(name);
+    return Promise.resolve();
+  }
+
+  removeUnfinished(): Promise<void> {
+    this.requests.push("remove unfinished");
+    this.unfinished.clear();
     return Promise.resolve();
   }
 }

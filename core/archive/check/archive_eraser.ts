@@ -12,7 +12,7 @@ import { type ListedFile, newestOf } from "./expired_files.ts";
 import { findVerificationFailure, type VerifyDeps } from "./verify.ts";
 
 interface ArchiveEraserDeps extends VerifyDeps {
-  readonly lease: Pick<ArchiveLease, "owner" | "standingOf" | "othersMayWriteMs">;
+  readonly lease: Pick<ArchiveLease, "owner" | "standingOf" | "othersMayWriteMs" | "requireValid">;
   readonly clusterHash: number;
   readonly archiveOf: (name: string) => DatabaseArchive;
 }
@@ -60,12 +60,12 @@ export class ArchiveEraser {
   }
 
   async #erase(name: string, index: LogIndex, isDropped: boolean): Promise<ErasureStep> {
-    const { store, pages, lease, archiveOf } = this.#deps;
+    const { store, pages, archiveOf } = this.#deps;
     const [archive, find] = [archiveOf(name), () => pages.find(name)];
     if (this.takeoverIndex > index) throw again("the archive was taken over");
     let directory = await listDirectory(store, name);
     const erased = await this.#lastBefore(name, directory, index);
-    if (erased === undefined) return { state: "done" };
+    if (erased === undefined) return this.#waitForOthers() ?? await this.#removeUnfinished();
     if (firstSnapshotAfter(erased, directory) === Infinity) {
       const state = await archive.updateAndOpen(find);
       if (state !== undefined) await archive.writeSnapshot(state).finally(() => state.view.close());
@@ -74,10 +74,8 @@ export class ArchiveEraser {
     const kept = firstSnapshotAfter(erased, directory);
     const newest = newestOf(directory.files)?.last ?? 0;
     if (kept === Infinity && (!isDropped || newest > erased.last)) throw again(`${name} was dropped`);
-    if (lease.othersMayWriteMs > 0) {
-      const seconds = Math.ceil(lease.othersMayWriteMs / 1_000);
-      return { state: "waiting", reason: `a former leader may write to it for another ${seconds} s` };
-    }
+    const waiting = this.#waitForOthers();
+    if (waiting !== undefined) return waiting;
     const flaw = kept < Infinity && find() && await findVerificationFailure(this.#deps, archive, name);
     if (typeof flaw === "string") {
       await archive.restartChain(find, newest);
@@ -91,6 +89,25 @@ export class ArchiveEraser {
     const isOld = ({ last }: { readonly last: number }): boolean => last < kept;
     const old = { files: directory.files.filter(isOld), drops: directory.drops.filter(isOld) };
     await archive.remove(inDeletionOrder(old), kept === Infinity);
+    const deleted = new Set(old.files.map((file) => file.name));
+    const left = (await listDirectory(store, name)).files.find((file) => deleted.has(file.name));
+    if (left !== undefined) {
+      throw new NodeError("archive_failed", `${store.name} still lists ${left.name} after its deletion`);
+    }
+    return await this.#removeUnfinished();
+  }
+
+  /** Returns undefined once every earlier lease has expired. */
+  #waitForOthers(): ErasureStep | undefined {
+    const seconds = Math.ceil(this.#deps.lease.othersMayWriteMs / 1_000);
+    if (seconds === 0) return undefined;
+    return { state: "waiting", reason: `a former leader may write to it for another ${seconds} s` };
+  }
+
+  async #removeUnfinished(): Promise<ErasureStep> {
+    const { store, lease } = this.#deps;
+    lease.requireValid();
+    await store.removeUnfinished();
     return { state: "done" };
   }
 

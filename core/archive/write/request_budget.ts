@@ -123,4 +123,9 @@ export class RequestBudget implements ObjectStore {
     this.#spend(Math.ceil(names.length / OBJECTS_PER_REQUEST));
     await this.#store.remove(names);
   }
+
+  removeUnfinished(): Promise<void> {
+    this.#spend();
+    return this.#store.removeUnfinished();
+  }
 }

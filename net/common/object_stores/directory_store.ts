@@ -3,14 +3,9 @@ import { withoutCaseSuffix } from "../../../core/base/names/case_suffix.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Milliseconds } from "../../../core/base/ids.ts";
 import type { Clock } from "../../../core/base/ports.ts";
-import type {
-  ObjectChunks,
-  ObjectInfo,
-  ObjectRange,
-  ObjectStore,
-} from "../../../core/archive/object_store.ts";
+import type { ObjectChunks, ObjectInfo, ObjectRange } from "../../../core/archive/object_store.ts";
 import { DatabaseDirectories } from "./database_directories.ts";
-import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "./store_deps.ts";
+import { archiveFailed, type OpenStore, type StoreDeps, UNFINISHED_MS_MAX } from "./store_deps.ts";
 
 /** The directory for objects that are still being written. Listings skip it because its name starts with a dot. */
 const UNFINISHED = ".unfinished";
@@ -24,13 +19,15 @@ const STALL_MS_MAX = 15 * 60_000;
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** An object store in a local directory, using a layout that unmodified Litestream can read. */
-export class DirectoryStore implements ObjectStore {
+export class DirectoryStore implements OpenStore {
   readonly name: string;
   readonly #clock: Pick<Clock, "wallMs">;
   readonly #directories: DatabaseDirectories;
   /** The file system that held the archive at the first write. */
   #device: number | undefined;
   readonly #volume: StoreDeps["volume"];
+  /** The paths of the files that this instance is writing. */
+  readonly #writing = new Set<string>();
 
   constructor(dir: string, clock: Pick<Clock, "wallMs">, volume?: StoreDeps["volume"]) {
     this.#volume = volume;
@@ -52,12 +49,14 @@ export class DirectoryStore implements ObjectStore {
       await this.#requireVolume(`write ${name} to`);
       if (this.#device === undefined || await this.#wasEmptied()) await this.#prepare();
       const unfinished = `${this.name}/${UNFINISHED}/${crypto.randomUUID()}`;
+      this.#writing.add(unfinished);
       try {
         await writeWhole(unfinished, chunks, timeMs, step);
         step();
         return await this.#link(unfinished, name);
       } finally {
         await Deno.remove(unfinished).catch(() => {});
+        this.#writing.delete(unfinished);
       }
     });
   }
@@ -110,6 +109,27 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
+  async removeUnfinished(): Promise<void> {
+    const what = "remove unfinished files from";
+    await this.#run(what, async () => {
+      await this.#requireVolume(what);
+      for (const path of await this.#unfinishedPaths()) {
+        if (!this.#writing.has(path)) await unlessMissing(Deno.remove(path));
+      }
+    });
+  }
+
+  async abortWrites(): Promise<void> {
+    await Promise.allSettled(Array.from(this.#writing, (path) => Deno.remove(path)));
+  }
+
+  async #unfinishedPaths(): Promise<string[]> {
+    const dir = `${this.name}/${UNFINISHED}`;
+    const paths: string[] = [];
+    await unlessMissing(addEntries(dir, `${dir}/`, paths));
+    return paths;
+  }
+
   async #requireVolume(what: string): Promise<void> {
     const problem = await this.#volume?.problem();
     if (problem !== undefined) throw archiveFailed(`${what} ${this.name}`, problem);
@@ -141,10 +161,10 @@ export class DirectoryStore implements ObjectStore {
   async #prepare(): Promise<void> {
     const dir = `${this.name}/${UNFINISHED}`;
     await Deno.mkdir(dir, { recursive: true, mode: 0o700 });
-    for await (const { name } of Deno.readDir(dir)) {
-      const info = await unlessMissing(Deno.stat(`${dir}/${name}`));
+    for (const path of await this.#unfinishedPaths()) {
+      const info = await unlessMissing(Deno.stat(path));
       const ageMs = this.#clock.wallMs() - (info?.ctime?.getTime() ?? Infinity);
-      if (ageMs > UNFINISHED_MS_MAX) await unlessMissing(Deno.remove(`${dir}/${name}`));
+      if (ageMs > UNFINISHED_MS_MAX) await unlessMissing(Deno.remove(path));
     }
     this.#device = (await Deno.stat(dir)).dev;
   }

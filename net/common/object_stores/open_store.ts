@@ -1,17 +1,16 @@
 import { readFileSync } from "node:fs";
-import type { ObjectStore } from "../../../core/archive/object_store.ts";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { archivePlace } from "./archive_place.ts";
 import { DirectoryStore } from "./directory_store.ts";
 import { type AwsSources, readAwsSettings } from "./s3/aws_settings.ts";
 import { S3Store } from "./s3/s3_store.ts";
-import type { StoreDeps } from "./store_deps.ts";
+import type { OpenStore, StoreDeps } from "./store_deps.ts";
 
 /**
  * Opens the store at `s3://BUCKET/PREFIX`, `file:///DIR` or a directory path. Throws if the URL is invalid or
  * S3 credentials are missing. Makes no network requests.
  */
-export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM_SOURCES): ObjectStore {
+export function openStore(url: string, deps: StoreDeps, sources: AwsSources = SYSTEM_SOURCES): OpenStore {
   const place = archivePlace(url);
   if ("directory" in place) {
     if (deps.encryption === undefined) return new DirectoryStore(place.directory, deps.clock, deps.volume);

@@ -1,3 +1,4 @@
+import type { ObjectStore } from "../../../core/archive/object_store.ts";
 import { NodeError } from "../../../core/base/errors.ts";
 import type { Clock, EventSink, Random } from "../../../core/base/ports.ts";
 import { explainSpecialFile } from "../special_files.ts";
@@ -13,6 +14,11 @@ export interface StoreDeps {
   /** For a directory, reports that its file system is not mounted. */
   readonly volume?: { problem(): Promise<string | undefined> } | undefined;
   readonly encryption?: ArchiveEncryption | undefined;
+}
+
+export interface OpenStore extends ObjectStore {
+  /** Discards the writes in progress before the process exits. It ignores failures, and ends within seconds. */
+  abortWrites(): Promise<void>;
 }
 
 /** No write takes this long, so any older unfinished object must come from a process that was killed. */

@@ -5,6 +5,7 @@
 import type { Clock } from "../../../../core/base/ports.ts";
 import { archiveFailed } from "../store_deps.ts";
 import type { S3Request, S3Response } from "./s3_requests.ts";
+import type { OwnUpload } from "./unfinished_uploads.ts";
 
 /** Other stores reject a signature of this age. A resumable upload has no such check, so the writer checks. */
 const PAUSE_MS_MAX = 15 * 60_000;
@@ -22,11 +23,12 @@ interface GoogleWrite {
   readonly lost: readonly number[];
   readonly clock: Clock;
   readonly send: (request: Omit<S3Request, "key">) => Promise<S3Response>;
+  readonly upload: OwnUpload;
 }
 
 /** Returns false if the object already exists. */
 export async function putToGoogle(
-  { what, parts, timestamp, lost, clock, send }: GoogleWrite,
+  { what, parts, timestamp, lost, clock, send, upload }: GoogleWrite,
 ): Promise<boolean> {
   let signedMs = clock.wallMs();
   const common = { signature: "google", accepts: [412] } as const;
@@ -50,7 +52,7 @@ export async function putToGoogle(
   if (begun.status === 412) return await discard(parts);
   const uploadId = URL.parse(begun.headers.get("location") ?? "")?.searchParams.get("upload_id");
   if (!uploadId) throw archiveFailed(what, "the store returned no upload_id");
-  // An unfinished upload needs no cleanup, because the store discards it after a week.
+  upload.abort = { query: { upload_id: uploadId }, signature: "google" };
   for (let from = 0;; [body, next] = [next.value, await parts.next()]) {
     if (clock.wallMs() - signedMs > PAUSE_MS_MAX) {
       throw archiveFailed(what, "the upload paused for over 15 minutes; retry if the process was suspended");
@@ -65,6 +67,7 @@ export async function putToGoogle(
       body,
       accepts: next.done ? [412] : [412, INCOMPLETE],
     });
+    if (status === 412 || next.done) upload.abort = undefined;
     if (status === 412) return await discard(parts);
     if (next.done) return true;
     const range = received.get("range") ?? "no bytes";

@@ -44,6 +44,8 @@ export interface S3Request {
    * abort it.
    */
   readonly confirmedBy?: readonly string[];
+  /** Replaces the store's signal, for a request that is sent while the node stops. */
+  readonly signal?: AbortSignal;
 }
 
 export type S3Response = WholeResponse;
@@ -185,7 +187,8 @@ export class S3Requests {
         ...(sessionToken === undefined ? {} : { sessionToken }),
         service: "s3",
       }).sign();
-    const { clock, signal = null } = this.#deps;
+    const { clock } = this.#deps;
+    const signal = request.signal ?? this.#deps.signal ?? null;
     const init = { method, headers: signed.headers, signal, ...(body === undefined ? {} : { body }) };
     const startMs = clock.nowMs();
     const record = (): void => this.#limits.record(request, clock.nowMs() - startMs);

@@ -33,18 +33,30 @@ export function readList(text: string): ListPage {
 }
 
 /** A multipart upload that has been neither completed nor aborted. */
-interface OpenUpload {
+export interface OpenUpload {
   readonly key: string;
   readonly uploadId: string;
   readonly begunMs: number;
 }
 
-export function readUploads(text: string): OpenUpload[] {
-  return elements(text, "Upload").map((each) => ({
+interface UploadsPage {
+  readonly uploads: readonly OpenUpload[];
+  /** The query parameters that request the next page, or undefined on the last page. */
+  readonly next: Readonly<Record<string, string>> | undefined;
+}
+
+/** Returns undefined unless the text is a complete page of a listing of uploads. */
+export function readUploads(text: string): UploadsPage | undefined {
+  if (!/<\/ListMultipartUploadsResult>|<ListMultipartUploadsResult[^>]*\/>/.test(text)) return undefined;
+  const uploads = elements(text, "Upload").map((each) => ({
     key: textOf(each, "Key") ?? "",
     uploadId: textOf(each, "UploadId") ?? "",
     begunMs: Date.parse(textOf(each, "Initiated") ?? ""),
   }));
+  if (textOf(text, "IsTruncated") !== "true") return { uploads, next: undefined };
+  const key = textOf(text, "NextKeyMarker") || uploads.at(-1)?.key;
+  const uploadId = textOf(text, "NextUploadIdMarker") || uploads.at(-1)?.uploadId;
+  return key && uploadId ? { uploads, next: { "key-marker": key, "upload-id-marker": uploadId } } : undefined;
 }
 
 /** Returns the error in a response body, or undefined if there is none. */

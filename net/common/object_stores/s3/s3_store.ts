@@ -1,25 +1,22 @@
 import type { Milliseconds } from "../../../../core/base/ids.ts";
 import { LIMITS } from "../../../../core/base/limits.ts";
-import { parseFileName } from "../../../../core/archive/names.ts";
 import type {
   ObjectChunks,
   ObjectInfo,
   ObjectRange,
-  ObjectStore,
   PutOptions,
 } from "../../../../core/archive/object_store.ts";
-import { archiveFailed, type StoreDeps, UNFINISHED_MS_MAX } from "../store_deps.ts";
+import { archiveFailed, type OpenStore, type StoreDeps } from "../store_deps.ts";
 import type { AwsSettings } from "./aws_settings.ts";
 import { type EncryptionHeaders, encryptionHeaders } from "./encryption.ts";
 import { putToGoogle } from "./google_put.ts";
-import { escapeXml, type ListPage, readList, readUploads, textOf } from "./s3_responses.ts";
+import { escapeXml, type ListPage, readList, textOf } from "./s3_responses.ts";
 import { Rejection, type S3Request, S3Requests, type S3Response } from "./s3_requests.ts";
+import { type OwnUpload, UnfinishedUploads } from "./unfinished_uploads.ts";
 
 const NEW_ONLY = { "if-none-match": "*" };
 /** The maximum number of objects that S3 deletes in one request. */
 const REMOVAL_BATCH_SIZE = 1_000;
-/** The interval between checks for multipart uploads that were abandoned by a killed process. */
-const CLEANUP_INTERVAL_MS = 86_400_000;
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -31,7 +28,7 @@ const SMALL_PARTS = 5_000;
 const PART_GROWTH_FACTOR = 26;
 
 /** An object store in an S3-compatible bucket, optionally under a prefix. */
-export class S3Store implements ObjectStore {
+export class S3Store implements OpenStore {
   readonly name: string;
   /** The key prefix. It is either empty or ends with `/`. */
   readonly #root: string;
@@ -39,7 +36,7 @@ export class S3Store implements ObjectStore {
   readonly #deps: StoreDeps;
   readonly #encryption: EncryptionHeaders;
   readonly #isGoogle: boolean;
-  #cleanedUpMs: Milliseconds = -Infinity;
+  readonly #unfinished: UnfinishedUploads;
 
   /** @param prefix the key prefix, without leading or trailing `/` */
   constructor(bucket: string, prefix: string, readSettings: () => AwsSettings, deps: StoreDeps) {
@@ -47,6 +44,7 @@ export class S3Store implements ObjectStore {
     this.#root = prefix === "" ? "" : `${prefix}/`;
     this.#requests = new S3Requests(bucket, readSettings, deps);
     this.#deps = deps;
+    this.#unfinished = new UnfinishedUploads(this.name, this.#root, this.#requests, deps);
     const settings = readSettings();
     this.#encryption = encryptionHeaders(deps.encryption, settings);
     this.#isGoogle = settings.isGoogle === true;
@@ -79,7 +77,9 @@ export class S3Store implements ObjectStore {
     if (this.#isGoogle) {
       const send = (request: Omit<S3Request, "key">) => this.#send("write", name, request);
       const what = `write ${name} to ${this.name}`;
-      return await putToGoogle({ what, parts, timestamp, lost, clock: this.#deps.clock, send })
+      const { clock } = this.#deps;
+      return await this.#unfinished
+        .during(name, (upload) => putToGoogle({ what, parts, timestamp, lost, clock, send, upload }))
         .finally(() => parts.return(undefined));
     }
     // Sign every attempt with the start time of the write. After a long suspension, this process has a stale
@@ -88,7 +88,13 @@ export class S3Store implements ObjectStore {
     const headers = { "x-amz-meta-litestream-timestamp": timestamp, ...this.#encryption.create };
     const { value: first = new Uint8Array() } = await parts.next();
     const second = await parts.next();
-    if (!second.done) return await this.#upload(name, [first, second.value], parts, { headers, signedMs });
+    if (!second.done) {
+      await this.#unfinished.abortStale();
+      return await this.#unfinished.during(
+        name,
+        (upload) => this.#upload(upload, [first, second.value], parts, { headers, signedMs }),
+      );
+    }
     const request = { headers: { ...NEW_ONLY, ...headers }, body: first, signedMs, accepts: lost };
     return !lost.includes((await this.#send("write", name, { method: "PUT", ...request })).status);
   }
@@ -128,8 +134,18 @@ export class S3Store implements ObjectStore {
         method: "POST",
         query: { delete: "" },
         body,
+        confirmedBy: ["DeleteResult"],
       });
     }
+  }
+
+  async removeUnfinished(): Promise<void> {
+    // Google Cloud Storage cannot list resumable uploads, and discards them after a week.
+    if (!this.#isGoogle) await this.#unfinished.abortOthers();
+  }
+
+  abortWrites(): Promise<void> {
+    return this.#unfinished.abortOwn();
   }
 
   /** Reads an object with each encryption key in turn. If none works, throws the error for the current key. */
@@ -156,22 +172,23 @@ export class S3Store implements ObjectStore {
    * this process, the store therefore rejects the next request as too old.
    */
   async #upload(
-    name: string,
+    upload: OwnUpload,
     first: readonly Uint8Array<ArrayBuffer>[],
     further: AsyncIterable<Uint8Array<ArrayBuffer>>,
     { headers, signedMs }: Required<Pick<S3Request, "headers" | "signedMs">>,
   ): Promise<boolean> {
+    const { name } = upload;
     const send = (request: Omit<S3Request, "key">): Promise<S3Response> => {
       const signed = { ...request, signedMs };
       signedMs = this.#deps.clock.wallMs();
       return this.#send("write", name, signed);
     };
-    await this.#abortStaleUploads();
     const begun = await send({ method: "POST", query: { uploads: "" }, headers });
     const uploadId = textOf(decoder.decode(begun.body), "UploadId");
     if (uploadId === undefined) {
       throw archiveFailed(`write ${name} to ${this.name}`, "the store returned no UploadId");
     }
+    upload.abort = { query: { uploadId } };
     const tags: string[] = [];
     const sendPart = async (body: Uint8Array<ArrayBuffer>) => {
       const query = { partNumber: String(tags.length + 1), uploadId };
@@ -180,59 +197,30 @@ export class S3Store implements ObjectStore {
       // Free the part now instead of at the next full garbage collection.
       body.buffer.transfer(0);
     };
-    let isDone = false;
-    try {
-      for (const part of first) await sendPart(part);
-      for await (const part of further) await sendPart(part);
-      const parts = tags.map((tag, at) =>
-        `<Part><PartNumber>${at + 1}</PartNumber><ETag>${escapeXml(tag)}</ETag></Part>`
-      );
-      const body = encoder.encode(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
-      const query = { uploadId };
-      const ended = await send({
-        method: "POST",
-        query,
-        headers: { ...NEW_ONLY, ...this.#encryption.upload },
-        body,
-        // After a 409, Amazon S3 requires a new upload, which the caller's next attempt starts.
-        accepts: [404, 409, 412],
-        // Some stores, such as Moto, give the root element another name, which Amazon's SDKs ignore.
-        confirmedBy: ["CompleteMultipartUploadResult", "ETag"],
-      });
-      isDone = ended.status < 300 || ended.status === 404;
-      if (ended.status < 300 || ended.status === 412) return isDone;
-      // A 404 can mean that an earlier attempt completed the upload but its response was lost.
-      if (await this.get(name, { last: 1 }) !== undefined) return false;
-      const reason = isDone
-        ? "the store discarded the multipart upload"
-        : "another request changed the object";
-      throw archiveFailed(`write ${name} to ${this.name}`, reason);
-    } finally {
-      // Abort an unfinished upload. Its parts do not appear in object listings, but they still incur storage
-      // charges.
-      if (!isDone) await this.#abandon(name, uploadId);
-    }
-  }
-
-  async #abandon(name: string, uploadId: string): Promise<void> {
-    const request = { method: "DELETE", query: { uploadId }, accepts: [404] } as const;
-    // Ignore failures here, so that they do not hide the error that ended the upload.
-    await this.#send("write", name, request).catch(() => {});
-  }
-
-  /** Aborts uploads that a killed process left behind. Failures, such as missing permissions, are ignored. */
-  async #abortStaleUploads(): Promise<void> {
-    const nowMs = this.#deps.clock.wallMs();
-    if (nowMs - this.#cleanedUpMs < CLEANUP_INTERVAL_MS) return;
-    this.#cleanedUpMs = nowMs;
-    const request = { method: "GET", query: { uploads: "", prefix: this.#root } } as const;
-    const response = await this.#requests.send(`list uploads in ${this.name}`, request).catch(() => {});
-    for (const { key, uploadId, begunMs } of readUploads(decoder.decode(response?.body))) {
-      const isOwn = key.startsWith(this.#root) && parseFileName(key.slice(this.#root.length)) !== undefined;
-      if (isOwn && nowMs - begunMs > UNFINISHED_MS_MAX) {
-        await this.#abandon(key.slice(this.#root.length), uploadId);
-      }
-    }
+    for (const part of first) await sendPart(part);
+    for await (const part of further) await sendPart(part);
+    const parts = tags.map((tag, at) =>
+      `<Part><PartNumber>${at + 1}</PartNumber><ETag>${escapeXml(tag)}</ETag></Part>`
+    );
+    const body = encoder.encode(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
+    const query = { uploadId };
+    const ended = await send({
+      method: "POST",
+      query,
+      headers: { ...NEW_ONLY, ...this.#encryption.upload },
+      body,
+      // After a 409, Amazon S3 requires a new upload, which the caller's next attempt starts.
+      accepts: [404, 409, 412],
+      // Some stores, such as Moto, give the root element another name, which Amazon's SDKs ignore.
+      confirmedBy: ["CompleteMultipartUploadResult", "ETag"],
+    });
+    const isDone = ended.status < 300 || ended.status === 404;
+    if (isDone) upload.abort = undefined;
+    if (ended.status < 300 || ended.status === 412) return isDone;
+    // A 404 can mean that an earlier attempt completed the upload but its response was lost.
+    if (await this.get(name, { last: 1 }) !== undefined) return false;
+    const reason = isDone ? "the store discarded the multipart upload" : "another request changed the object";
+    throw archiveFailed(`write ${name} to ${this.name}`, reason);
   }
 
   async *#pages(prefix: string, query: Readonly<Record<string, string>>): AsyncGenerator<ListPage> {

@@ -82,7 +82,7 @@ export interface GroupMethods {
   rollback: { request: RollbackNames & { databaseId?: DatabaseId }; response: LogIndex };
   /** Returns whether the database was paused. */
   resume: { request: { name: string }; response: boolean };
-  erase: { request: { name: string }; response: Erasure };
+  erase: { request: { name: string; key?: string }; response: Erasure };
   erasure: { request: { name: string }; response: Erasure | null };
   /** Asks a member whether it still has a state of the name from before `index`. */
   erased: {

@@ -111,7 +111,7 @@ export interface Databases {
   /** Makes a paused database live, and returns whether it was paused. */
   resume(name: string, timeoutMs: Milliseconds): Promise<boolean>;
   /** Begins to destroy a database's deleted data and history, or all of a dropped database. The leader continues. */
-  erase(name: string, timeoutMs: Milliseconds): Promise<Erasure>;
+  erase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<Erasure>;
   /** Returns the progress of the name's latest erasure, or null if none is on record. */
   erasure(name: string, timeoutMs: Milliseconds): Promise<Erasure | null>;
   /** Whether the database is paused, from local state. Returns undefined if this node does not have it. */

@@ -45,6 +45,17 @@ export function fullTextIndexOf(sql: string): FullTextIndex | undefined {
   };
 }
 
+/** Returns the arguments of a contentless index that has the same columns and words as the one that `sql` creates. */
+export function contentlessArgumentsOf(sql: string): string {
+  const parts: string[][] = [[]];
+  for (const { text, depth } of tokensOf(sql)) {
+    if (depth > 0 && text === ",") parts.push([]);
+    else if (depth > 0) parts.at(-1)!.push(text);
+  }
+  const kept = parts.filter(([name = "", second]) => second !== "=" || !foldCase(name).startsWith("content"));
+  return [...kept.map((words) => words.join(" ")), "content = ''"].join(", ");
+}
+
 /** Returns the column that a trigger stores as the index's rowid, as in `INSERT INTO i (rowid, a) VALUES (new.id, …)`. */
 export function keyInTrigger(words: readonly string[], index: string): string | undefined {
   const start = words.findIndex((word, at) =>

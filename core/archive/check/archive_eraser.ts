@@ -54,6 +54,11 @@ export class ArchiveEraser {
     );
   }
 
+  /** Returns the names with this prefix that have a directory in the archive. */
+  namesWith(prefix: string): Promise<string[]> {
+    return Array.fromAsync(this.#deps.store.listDirectories(prefix), (rest) => prefix + rest);
+  }
+
   /** @param isDropped whether the database was dropped at `index`, so that no file needs a replacement */
   erase(name: string, index: LogIndex, isDropped: boolean): Promise<ErasureStep> {
     return this.#deps.archiveOf(name).alone(() => this.#erase(name, index, isDropped));

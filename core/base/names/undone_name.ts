@@ -4,6 +4,9 @@ import { timeText } from "../text/time_text.ts";
 
 const SUFFIX = /-undone-\d{8}-\d{6}(?:-\d+)?(?:-auto(?:-[0-9a-f]+)?)?$/;
 
+/** Every copy's name starts with at least this much of its database's name. */
+export const UNTRUNCATED_LENGTH = 20;
+
 /**
  * Returns a name such as `shop-undone-20261220-101500`, with the time in UTC. A long name is truncated.
  *
@@ -33,6 +36,24 @@ export function isUndoneName(name: string): boolean {
 export function originalOf(copy: string): { name: string; mayBeTruncated: boolean } | undefined {
   const name = copy.replace(SUFFIX, "");
   return name === copy ? undefined : { name, mayBeTruncated: copy.length >= LIMITS.databaseNameLengthMax };
+}
+
+/** Returns the start of every generated name of the database's copies, and of their copies. */
+export function copyPrefixOf(name: string): string {
+  return `${name}-undone-`.slice(0, UNTRUNCATED_LENGTH);
+}
+
+/** Returns the time in a generated name. For a copy of a copy, that is the first copy's time, unless it is truncated. */
+export function undoneTimeOf(copy: string): number | undefined {
+  const [, ...parts] = /-undone-(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d)/.exec(copy) ?? [];
+  return parts.length === 0
+    ? undefined
+    : Date.parse(`${parts.slice(0, 3).join("-")}T${parts.slice(3).join(":")}Z`);
+}
+
+/** Whether a generated name ends in a hash of its database's name. */
+export function hasHash(copy: string): boolean {
+  return /-auto-[0-9a-f]+$/.test(copy);
 }
 
 function withSuffix(name: string, suffix: string): string {

@@ -15,6 +15,8 @@ const SELECT = `SELECT json_object('name', database, 'scope', scope, 'serial', s
   FROM ${TABLE}`;
 export const SELECT_UNFINISHED = `${SELECT} WHERE NOT is_done`;
 export const SELECT_ONE = `${SELECT} WHERE database = ?`;
+/** Selects the erasures of existing databases that began after the one with a given serial. */
+export const SELECT_LATER = `${SELECT} WHERE database_id IS NOT NULL AND serial > ?`;
 /** A finished erasure can be looked up for this long. */
 const KEPT_MS = 30 * 86_400_000;
 
@@ -22,7 +24,7 @@ export interface ErasureRow {
   readonly name: string;
   /** See `scopeOf`. */
   readonly scope: string;
-  /** Tells the erasures of one name apart. */
+  /** The published index when the erasure began. It orders erasures, and tells those of one name apart. */
   readonly serial: number;
   readonly beganMs: Milliseconds;
   /** Null if the database had been dropped. */

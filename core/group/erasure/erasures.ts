@@ -1,15 +1,20 @@
+import { createHash } from "node:crypto";
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex, Milliseconds, NodeId } from "../../base/ids.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { AS_ROWS, isNothingSet, SETTINGS_DATABASE, toRows } from "../../base/settings.ts";
 import { messageOf } from "../../base/thrown.ts";
+import type { Database } from "../../pages/database.ts";
 import { changeIndexOf } from "../../pages/file_shape.ts";
-import type { Erasure, ErasureStep } from "../../service/erasure.ts";
+import type { Erasure, ErasureCopy, ErasureStep } from "../../service/erasure.ts";
+import type { Statement } from "../../sql/values.ts";
 import type { ArchiveService } from "../archive_service.ts";
 import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "../members/known_members.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
+import { Copies, type Copy } from "./copies.ts";
+import { certaintyOf } from "./copy_origins.ts";
 import {
   addErasure,
   type CleanRow,
@@ -18,12 +23,13 @@ import {
   markClean,
   markDone,
   scopeOf,
+  SELECT_LATER,
   SELECT_ONE,
   toErasures,
 } from "./erasure_table.ts";
 import { LeaderArchive } from "./leader_archive.ts";
 import { LocalErasures, type LocalErasuresDeps } from "./local_erasures.ts";
-import { requireRewritable, rewriteDatabase } from "./rewrite_database.ts";
+import { requireRewritable, Rewrite } from "./rewrite_database.ts";
 
 interface ErasuresDeps extends LocalErasuresDeps, Pick<GroupContext, "calls" | "nodeId"> {
   readonly retainMs: Milliseconds;
@@ -38,6 +44,8 @@ interface Progress {
   readonly serial: number;
   nextMs: Milliseconds;
   failedRewrites: number;
+  /** The latest attempt. */
+  rewrite?: Rewrite;
   database: ErasureStep;
   archive: ErasureStep;
 }
@@ -50,6 +58,8 @@ const PAUSE_MS = 30_000;
 /** Each attempt delays the database's other writes, so a rewrite that keeps failing waits for an administrator. */
 const REWRITES_MAX = 3;
 const REPORT_MS = 3_000;
+/** A report waits this long for a new leader's archive lease. */
+const LEASE_MS = 5_000;
 
 /** Runs on the leader. It begins erasures, and takes the unfinished ones further, one at a time. */
 export class Erasures {
@@ -66,13 +76,16 @@ export class Erasures {
     this.#archive = archiver && new LeaderArchive({ ...deps, archiver });
   }
 
-  /** Records an erasure, unless the name's last one already covers everything. */
-  async begin(name: string, deadlineMs: Milliseconds): Promise<Erasure> {
+  /**
+   * Records an erasure, unless the name's last one already covers everything.
+   * @param key the same for each retry of one request
+   */
+  async begin(name: string, deadlineMs: Milliseconds, key?: string): Promise<Erasure> {
     const { clock, events, store, writes } = this.#deps;
     if (name === SETTINGS_DATABASE) {
       throw new NodeError("statement_refused", `Cannot erase ${name}: it holds the cluster's settings`);
     }
-    const last = await this.#find(name, deadlineMs);
+    let last = await this.#find(name, deadlineMs);
     store.placements.requireServed(name);
     const database = store.find(name);
     const databaseId = database?.id ?? null;
@@ -80,21 +93,30 @@ export class Erasures {
       writes.catalog.fence.mounts?.requireUnmounted(name, "erase", true);
       await this.#archive?.requireOwned(name);
       await requireRewritable(this.#deps, { name, databaseId });
+      // That check waits for a rewrite in progress.
+      last = await this.#find(name, deadlineMs);
     }
-    const changedAt = database
-      ? Math.max(changeIndexOf(database), this.#archive?.takeoverIndex ?? 0)
-      : await this.#dropIndex(name, last, deadlineMs);
-    if (last?.databaseId === databaseId && changedAt <= (last.index ?? 0)) return await this.#describe(last);
+    const droppedAt = database ? undefined : await this.#dropIndex(name, last, deadlineMs);
+    if (last?.databaseId === databaseId) {
+      const isCovered = database ? await this.#covers(last, database, deadlineMs) : droppedAt! <= last.index!;
+      if (isCovered) return await this.#describe(last, deadlineMs);
+    }
 
     await writes.allowNewFormats("An erasure", deadlineMs);
     await writes.catalog.create(SETTINGS_DATABASE, false, deadlineMs);
     const [serial, beganMs] = [store.publishedIndex, Math.floor(clock.wallMs())];
-    const clean = database ? { index: null, cleanMs: null } : { index: changedAt, cleanMs: beganMs };
-    const scope = scopeOf(this.#deps);
-    await writes.changeSettings(
-      addErasure({ name, scope, serial, beganMs, databaseId, ...clean }),
-      deadlineMs,
-    );
+    const clean = droppedAt === undefined
+      ? { index: null, cleanMs: null }
+      : { index: droppedAt, cleanMs: beganMs };
+    const statements = addErasure({
+      name,
+      scope: scopeOf(this.#deps),
+      serial,
+      beganMs,
+      databaseId,
+      ...clean,
+    });
+    const isNew = await this.#record(statements, key && `${name} ${key}`, deadlineMs);
     const row = await this.#find(name, deadlineMs);
     if (row === undefined) {
       const limit = { name: "erasuresMax", value: LIMITS.erasuresMax };
@@ -102,14 +124,48 @@ export class Erasures {
         `Cannot erase ${name}: ${limit.value} erasures are unfinished; wait until the Raft log has expired`;
       throw new NodeError("queue_full", message, { limit });
     }
-    events.event("erasure_began", { database: name });
-    return await this.#describe(row);
+    if (isNew) events.event("erasure_began", { database: name });
+    return await this.#describe(row, deadlineMs);
+  }
+
+  /** Whether the database's last erasure reaches everything that a new one would. */
+  async #covers(last: ErasureRow, database: Database, deadlineMs: Milliseconds): Promise<boolean> {
+    const { rewrite, database: step } = this.#progressOf(last);
+    if (rewrite?.coversPresent === false) return false;
+    const changedAt = Math.max(changeIndexOf(database), this.#archive?.takeoverIndex ?? 0);
+    if (isClean(last) ? changedAt > last.index : step.state === "blocked") return false;
+    // A copy counts as erased only if its erasure began after its original's.
+    const later = await this.#select(SELECT_LATER, last.serial, deadlineMs);
+    return later.every(({ name }) => certaintyOf(database, name) === undefined);
+  }
+
+  /** Returns false if a request with this key has already written its erasure. */
+  async #record(
+    statements: Statement[],
+    key: string | undefined,
+    deadlineMs: Milliseconds,
+  ): Promise<boolean> {
+    const { clock, writes } = this.#deps;
+    const keyed = key && { idempotencyKey: createHash("sha256").update(key).digest("hex") };
+    const request = {
+      database: SETTINGS_DATABASE,
+      statements,
+      timeoutMs: deadlineMs - clock.nowMs(),
+      ...keyed,
+    };
+    try {
+      return !(await writes.write({ ...request, kind: "batch", ...AS_ROWS }, deadlineMs, false)).replayed;
+    } catch (error) {
+      // A retry has another serial and time.
+      if (error instanceof NodeError && error.code === "idempotency_mismatch") return false;
+      throw error;
+    }
   }
 
   /** Returns null if no erasure of the name is on record. */
   async status(name: string, deadlineMs: Milliseconds): Promise<Erasure | null> {
     const row = await this.#find(name, deadlineMs);
-    return row === undefined ? null : await this.#describe(row);
+    return row === undefined ? null : await this.#describe(row, deadlineMs);
   }
 
   /** Call on every tick of the leader. */
@@ -128,16 +184,16 @@ export class Erasures {
 
   async #advanceAll(rows: readonly ErasureRow[]): Promise<void> {
     const { clock } = this.#deps;
-    const term = this.#progress;
+    const progressAtStart = this.#progress;
     for (const row of rows) {
       const isCurrent = this.local.unfinished.some(({ name, serial }) =>
         name === row.name && serial === row.serial
       );
-      if (term !== this.#progress || !isCurrent) continue;
+      if (progressAtStart !== this.#progress || !isCurrent) continue;
       const progress = this.#progressOf(row);
       // A later erasure has replaced this row, but the list has not been read again yet.
       if (progress.serial !== row.serial) continue;
-      // Only a write to the settings throws. The next look repeats it.
+      // Only an access to the settings throws. The next look repeats it.
       const pauseMs = await (isClean(row) ? this.#confirm(row, progress) : this.#rewrite(row, progress))
         .catch(() => PAUSE_MS);
       progress.nextMs = clock.nowMs() + pauseMs;
@@ -148,8 +204,12 @@ export class Erasures {
   async #rewrite(row: ErasureRow, progress: Progress): Promise<Milliseconds> {
     const { clock, writes } = this.#deps;
     if (progress.database.state === "done") return STEP_MS;
+    // A new leader's list can lack the last commits of its predecessor.
+    const stored = await this.#find(row.name, clock.nowMs() + LIMITS.requestMsDefault);
+    if (stored?.serial !== row.serial || isClean(stored)) return STEP_MS;
     try {
-      const index = await rewriteDatabase(this.#deps, row);
+      progress.rewrite = new Rewrite(this.#deps, row);
+      const index = await progress.rewrite.run();
       const marked = markClean(row, index, Math.floor(clock.wallMs()));
       await writes.run(SETTINGS_DATABASE, [marked], clock.nowMs() + LIMITS.requestMsDefault);
       progress.database = DONE;
@@ -168,10 +228,7 @@ export class Erasures {
       progress.archive = await this.#eraseArchive(row);
       if (progress.archive.state !== "done") return progress.archive.state === "waiting" ? STEP_MS : PAUSE_MS;
     }
-    if (!(await this.#describe(row)).isDone) return PAUSE_MS;
-    // A slow upload of a deposed leader may have arrived since the first deletion.
-    progress.archive = await this.#eraseArchive(row);
-    if (progress.archive.state !== "done") return PAUSE_MS;
+    if (!(await this.#ownSteps(row)).isDone) return PAUSE_MS;
     await writes.run(SETTINGS_DATABASE, [markDone(row)], clock.nowMs() + LIMITS.requestMsDefault);
     events.event("erasure_done", { database: row.name });
     return Infinity;
@@ -210,7 +267,7 @@ export class Erasures {
     // Only an archive shows that no database was dropped since the last erasure.
     const erased = this.#archive !== undefined && last?.databaseId === null ? last.index! : 0;
     const noted = await this.#archive?.dropIndex(name, absentAt, deadlineMs) ?? 0;
-    const index = Math.max(erased, noted, store.recentDrops.get(name) ?? 0);
+    const index = Math.max(erased, noted, store.recentDrops.get(name)?.droppedAt ?? 0);
     // A note from before a takeover may have an index that this cluster has not reached.
     if (index > 0) return Math.min(absentAt, Math.max(index, this.#archive?.takeoverIndex ?? 0));
     throw new NodeError(
@@ -222,33 +279,90 @@ export class Erasures {
   }
 
   async #find(name: string, deadlineMs: Milliseconds): Promise<ErasureRow | undefined> {
+    return (await this.#select(SELECT_ONE, name, deadlineMs))[0];
+  }
+
+  async #select(sql: string, parameter: string | number, deadlineMs: Milliseconds): Promise<ErasureRow[]> {
     const { clock, reads, writes } = this.#deps;
     writes.log.requireLeadership();
     await reads.catchUp(deadlineMs);
-    const query = {
-      database: SETTINGS_DATABASE,
-      sql: SELECT_ONE,
-      parameters: [name],
-      level: "stale",
-    } as const;
+    const query = { database: SETTINGS_DATABASE, sql, parameters: [parameter], level: "stale" } as const;
     try {
       const { fields } = await reads.query({ ...query, ...AS_ROWS, timeoutMs: deadlineMs - clock.nowMs() });
-      return toErasures(toRows(fields.bytes), this.#deps)[0];
+      return toErasures(toRows(fields.bytes), this.#deps);
     } catch (error) {
-      if (isNothingSet(error)) return undefined;
+      if (isNothingSet(error)) return [];
       throw error;
     }
   }
 
-  async #describe(row: ErasureRow): Promise<Erasure> {
+  async #describe(row: ErasureRow, deadlineMs: Milliseconds): Promise<Erasure> {
+    const { clock, store } = this.#deps;
+    const own = await this.#ownSteps(row);
+    const search = new Copies(store, row);
+    const found = search.inCluster(this.local.unfinished, this.#archive !== undefined);
+    let { database, archive } = own;
+    if (search.wasReplacedByOlder) {
+      const reason =
+        `a rollback replaced ${row.name} with a database from before the erasure; run walraft erase again`;
+      database = { state: "blocked", reason };
+    }
+    if (this.#archive !== undefined && archive?.state === "done") {
+      try {
+        found.push(
+          ...await search.inArchive(await this.#archive.eraserFor(row.name, 0, clock.nowMs() + LEASE_MS)),
+        );
+      } catch (error) {
+        archive = { state: "blocked", reason: `its copies cannot be listed: ${messageOf(error)}` };
+      }
+    }
+    const copies: ErasureCopy[] = [];
+    for (const copy of new Map(found.map((copy) => [copy.name, copy])).values()) {
+      const { name, databaseId, certainty, isForeign = false } = copy;
+      const step = await this.#stepOf(copy, row, deadlineMs);
+      copies.push({
+        name,
+        isDropped: databaseId === null,
+        isCertain: certainty === "certain",
+        isForeign,
+        ...step,
+      });
+    }
+    copies.sort((a, b) => a.name < b.name ? -1 : 1);
+    const isDone = own.isDone &&
+      [database, archive ?? DONE, ...copies].every(({ state }) => state === "done");
+    return { ...own, isDone, database, archive, copies };
+  }
+
+  /** Returns the state of the copy's own erasure. It is blocked, without a reason, if the copy needs a new one. */
+  async #stepOf(copy: Copy, original: ErasureRow, deadlineMs: Milliseconds): Promise<ErasureStep> {
+    const row = await this.#find(copy.name, deadlineMs);
+    // An erasure changes no live row, so it cannot remove a dropped database's data from a copy that exists.
+    const isErased = row?.databaseId === copy.databaseId && !copy.isForeign &&
+      (copy.databaseId === null
+        ? row.index! >= copy.droppedAt
+        : original.databaseId !== null && row.serial > original.serial);
+    if (!isErased) return { state: "blocked" };
+    const { isDone, database, archive, members } = await this.#ownSteps(row);
+    const steps = [database, archive ?? DONE, ...members.map(({ files }) => files)];
+    return steps.find(({ state }) => state === "blocked") ?? (isDone ? DONE : WAITING);
+  }
+
+  /** Reports on everything but the copies, which have erasures of their own. */
+  async #ownSteps(row: ErasureRow): Promise<Erasure> {
     const { known, retainMs } = this.#deps;
     const progress = row.isDone ? { database: DONE, archive: DONE } : this.#progressOf(row);
     const members = row.isDone || !isClean(row)
       ? []
       : await Promise.all(known.current.members.map(({ id }) => this.#ask(id, row)));
+    const places = members.flatMap(({ files, log }) => [files, log]);
+    if (isClean(row) && !row.isDone && [progress.archive, ...places].every(({ state }) => state === "done")) {
+      // A slow upload of a deposed leader may have arrived since the first deletion.
+      progress.archive = await this.#eraseArchive(row);
+    }
     const archive = this.#archive && progress.archive;
     const database = isClean(row) ? DONE : progress.database.state === "done" ? WAITING : progress.database;
-    const steps = [database, archive ?? DONE, ...members.flatMap(({ files, log }) => [files, log])];
+    const steps = [database, archive ?? DONE, ...places];
     return {
       beganMs: row.beganMs,
       isDropped: row.databaseId === null,

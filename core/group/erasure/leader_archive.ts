@@ -1,3 +1,4 @@
+import type { ArchiveEraser } from "../../archive/check/archive_eraser.ts";
 import type { Archiver } from "../../archive/write/archiver.ts";
 import { sleep } from "../../base/async/sleep.ts";
 import { NodeError } from "../../base/errors.ts";
@@ -39,11 +40,16 @@ export class LeaderArchive {
 
   /** See `ArchiveEraser`. It first waits until the drops up to `index` are archived. */
   async dropIndex(name: string, index: LogIndex, deadlineMs: Milliseconds): Promise<LogIndex> {
+    return await (await this.eraserFor(name, index, deadlineMs)).dropIndex(name);
+  }
+
+  /** Waits until this leader has the archive lease, and the archive is complete up to `index`. */
+  async eraserFor(name: string, index: LogIndex, deadlineMs: Milliseconds): Promise<ArchiveEraser> {
     const { archiver, clock } = this.#deps;
     while (clock.nowMs() < deadlineMs) {
       this.#requireWorking();
       const eraser = archiver.eraserFor(index);
-      if (eraser !== undefined) return await eraser.dropIndex(name);
+      if (eraser !== undefined) return eraser;
       await sleep(clock, POLL_MS);
     }
     throw new NodeError("timeout", `Cannot erase ${name}: the archive has not caught up; try again`);

@@ -6,6 +6,7 @@ import type { HistoryHolds } from "../holds/history_holds.ts";
 import type { KnownMembers } from "../members/known_members.ts";
 import { SettingsReader, type SettingsReaderDeps } from "../settings_reader.ts";
 import type { Checkpoints } from "../storage/checkpoints.ts";
+import { certaintyOf } from "./copy_origins.ts";
 import { type CleanRow, type ErasureRow, SELECT_UNFINISHED, toErasures } from "./erasure_table.ts";
 
 export interface LocalErasuresDeps extends SettingsReaderDeps, Pick<GroupContext, "clusterId" | "log"> {
@@ -70,7 +71,9 @@ export class LocalErasures {
     }
     const { name, databaseId, index } = erased;
     const live = store.get(databaseId ?? 0);
-    const stale = [...store.gone].filter((gone) => gone.name === name && gone.droppedAt! <= index);
+    const stale = [...store.gone].filter((gone) =>
+      gone.droppedAt! <= index && (gone.name === name || certaintyOf(gone, name) !== undefined)
+    );
     if (live !== undefined && live.checkpoint.index < Math.min(index, live.published)) stale.push(live);
     // The files of a database that the store has forgotten may be about to be removed.
     if (stale.length === 0) await checkpoints.alone(() => Promise.resolve());

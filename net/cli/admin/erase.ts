@@ -1,4 +1,5 @@
-import type { Client, Erasure, ErasureStep } from "../../client/mod.ts";
+import type { Erasure, ErasureStep } from "../../client/mod.ts";
+import { shellQuote } from "../backup/shell_word.ts";
 import { sleep } from "../cluster/development_cluster.ts";
 import { EXIT } from "../command.ts";
 import { clientCommand, type ClientContext } from "../connection/client_command.ts";
@@ -23,7 +24,8 @@ export const ERASE = clientCommand({
     `Delete the rows or drop the database first. All earlier restore points of the name are lost, and no live row changes.
 The database's writes wait while it is rewritten. It needs the admin role, and continues if you interrupt it.
 
-The exit code is 0 once every node and the archive have confirmed, and 3 while only the Raft log is left.`,
+The exit code is 0 once every node and the archive have confirmed, and the database's rollback copies are erased too.
+It is 3 while the erasure only has to wait for the Raft log, or for the erasure of a copy.`,
   needsNamedDatabase: true,
   run: (options, context) => runErase(options, context, sleep),
 });
@@ -33,6 +35,7 @@ interface EraseOptions {
   readonly yes: boolean;
   readonly status: boolean;
   readonly timeoutMs: number;
+  readonly urls: readonly string[];
 }
 
 export async function runErase(
@@ -46,20 +49,25 @@ export async function runErase(
     ? await client.database(name).erasure({ signal })
     : await erase(options, context, pause);
   const what = erasure.dropped ? `the dropped database ${name}` : `what was deleted from ${name}`;
-  const copies = await copyLines(client, name);
+  const command = (words: string): string => `walraft ${words} --url ${shellQuote(options.urls.join(","))}`;
   const lines = [
     `Erasure of ${what}, begun at ${erasure.began.toISOString()}`,
     ...stepLines(erasure),
-    ...copies,
-    "Not checked: branches, backups, exports, replicas, removed nodes, former clusters and old bucket versions.",
+    ...erasure.copies.flatMap((copy) => copyLines(copy, command)),
+    "walraft cannot know your own branches, backups and exports, or a copy that you named and then dropped.",
+    "Not checked either: replicas, removed nodes, former clusters and old bucket versions.",
   ];
   output.stdout(`${lines.join("\n")}\n`);
   if (erasure.done) {
-    output.stdout(copies.length === 0 ? "Erased.\n" : "Erased, but its copies still have the data.\n");
+    output.stdout("Erased.\n");
     return EXIT.ok;
   }
-  output.stdout(`Not finished. The cluster continues; check with walraft erase ${name} --status\n`);
-  return stepsBeforeLog(erasure).every(({ state }) => state === "done") ? EXIT.pending : EXIT.failure;
+  const hasCopy = erasure.copies.some(({ state }) => state === "blocked");
+  const next = hasCopy ? "Erase the copies, and then" : "The cluster continues;";
+  output.stdout(`Not finished. ${next} check with ${command(`erase ${name} --status`)}\n`);
+  return !hasCopy && stepsBeforeLog(erasure).every(({ state }) => state === "done")
+    ? EXIT.pending
+    : EXIT.failure;
 }
 
 /** Begins the erasure, and follows it until only the Raft log is left, or until it makes no progress. */
@@ -111,10 +119,29 @@ function stepLines({ database, archive, members, logExpires }: Erasure): string[
   ];
 }
 
-/** Lists the paused copies that a rollback, a replacement or a branch named after the database. */
-async function copyLines(client: Client, name: string): Promise<string[]> {
-  const copies = (await client.databases({ prefix: `${name}-` })).filter(({ paused }) => paused);
-  return copies.map((copy) => line("copy", `NOT ERASED: ${copy.name}; drop it, and erase it too`));
+/** Describes a copy. It suggests commands only for a certain one, because another may belong to a different database. */
+function copyLines(copy: Erasure["copies"][number], command: (words: string) => string): string[] {
+  const { name, state, reason, dropped, certain, foreign } = copy;
+  const subject = dropped ? `${name} (dropped)` : name;
+  const describe = (text: string, ...details: string[]): string[] => [
+    line("copy", `${state === "blocked" ? "NOT ERASED" : state}: ${subject}${text}`),
+    ...details.map((detail) => line("", detail)),
+  ];
+  const doubt = certain ? "" : " may be a copy, but its name is truncated";
+  if (state === "done") {
+    return describe(`${doubt}; it was erased too${dropped ? "" : ", but keeps its live rows"}`);
+  }
+  if (state === "waiting") return describe(`${doubt}; its own erasure continues`);
+  if (reason !== undefined) return describe(`${doubt}; its own erasure is blocked: ${reason}`);
+  if (foreign) {
+    const advice = "This cluster did not drop it. If it is a copy, delete its directory from the archive.";
+    return describe(doubt, advice);
+  }
+  if (!certain) {
+    return describe(doubt, "Check whose data it has. The erasure is not confirmed until it is erased too.");
+  }
+  const erase = command(`erase ${name} --yes`);
+  return dropped ? describe("; run", erase) : describe("; run", command(`drop ${name} --yes`), erase);
 }
 
 function text({ state, reason }: ErasureStep): string {

@@ -4,9 +4,9 @@
  */
 import { tmpdir } from "node:os";
 import { messageOf } from "../../../core/base/thrown.ts";
-import { crc32 } from "../../../core/codec/crc32.ts";
+import { automaticEnding } from "../../../core/codec/automatic_ending.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
-import { isUndoneNameOf, undoneName } from "../../../core/base/names/undone_name.ts";
+import { isUndoneNameOf, undoneName, UNTRUNCATED_LENGTH } from "../../../core/base/names/undone_name.ts";
 import { Client, isWalraftError } from "../../client/mod.ts";
 import { lacksTables } from "../../common/lacks_tables.ts";
 import type { ClientContext } from "../connection/client_command.ts";
@@ -16,9 +16,6 @@ import { rereadable, type Source } from "./source.ts";
 
 /** The errors of a token or a database that permits no rollback. */
 const NO_ROLLBACK = ["forbidden", "statement_refused", "bad_request", "database_not_found"];
-
-/** Every copy's name starts with at least this much of its database's name. */
-const UNTRUNCATED_LENGTH = 20;
 
 /** The client option that keeps the replaced database under another name. */
 export interface Keeping {
@@ -106,12 +103,6 @@ export async function replaceKeepingCopy<Result>(
     );
   }
   return result;
-}
-
-/** Long names that start alike must not take each other's copies for their own. */
-function automaticEnding(database: string): string {
-  if (database.length <= UNTRUNCATED_LENGTH) return "-auto";
-  return `-auto-${crc32(new TextEncoder().encode(database)).toString(16)}`;
 }
 
 /** Keeps a nightly replacement from filling the disk. A copy that was written to or resumed stays. */

@@ -13,7 +13,7 @@ export interface Erasure {
   readonly began: Date;
   /** Whether it erases a dropped database. */
   readonly dropped: boolean;
-  /** Whether every member and the archive have confirmed. */
+  /** Whether every member and the archive have confirmed, and every copy is erased. */
   readonly done: boolean;
   readonly database: ErasureStep;
   /** Null if the cluster has no archive. */
@@ -24,13 +24,23 @@ export interface Erasure {
     readonly files: ErasureStep;
     readonly log: ErasureStep;
   }[];
+  /** The rollback copies with a state from before the erasure. Each is `done` once it has been erased too. */
+  readonly copies: readonly (ErasureStep & {
+    readonly name: string;
+    readonly dropped: boolean;
+    /** False if only its truncated name suggests that it is a copy. */
+    readonly certain: boolean;
+    /** Whether another cluster left it in the archive, so that this cluster cannot erase it. */
+    readonly foreign: boolean;
+  })[];
   /** When the Raft log expires, unless something holds it. Null until the database is done. */
   readonly logExpires: Date | null;
 }
 
-export function toErasure({ began, log_expires: expires, ...steps }: Json): Erasure {
+export function toErasure({ began, log_expires: expires, copies = [], ...steps }: Json): Erasure {
   return {
-    ...steps as unknown as Omit<Erasure, "began" | "logExpires">,
+    ...steps as unknown as Omit<Erasure, "began" | "logExpires" | "copies">,
+    copies: copies as Erasure["copies"],
     began: new Date(began as string),
     logExpires: expires === null ? null : new Date(expires as string),
   };

@@ -233,6 +233,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Begin to destroy the database's deleted data and history, or all of a dropped database",
     takes: "body",
     request: "ErasureRequest",
+    idempotencyKey: true,
     status: 200,
     response: "Erasure",
     errors: [

@@ -302,6 +302,66 @@ Deno.test("S3Store signs each multipart request with the start time of the previ
   assert.deepEqual(times, ["0506", "0506", "0516", "0526"]);
 });
 
+const uploadListing = (content: string) =>
+  `<ListMultipartUploadsResult>${content}</ListMultipartUploadsResult>`;
+
+Deno.test("S3Store removes the unfinished uploads on every page, and fails if it cannot", async () => {
+  const key = "a/shop/0009/0000000000000001-0000000000000001.ltx";
+  const upload = (id: string, name = key) => `<Upload><Key>${name}</Key><UploadId>${id}</UploadId></Upload>`;
+  let respond = ({ path }: Asked) =>
+    new Response(uploadListing(
+      path.includes("upload-id-marker=1")
+        ? upload("2") + upload("3", "a/film.mp4") + upload("4", key.replace("a/", "b/"))
+        : `<IsTruncated>true</IsTruncated>${upload("1")}`,
+    ));
+  await using fixture = scripted((asked) => respond(asked));
+  await fixture.store.removeUnfinished();
+  const aborted = fixture.asked.filter(({ method }) => method === "DELETE").map(({ path }) => path);
+  assert.deepEqual(aborted, [`/${key}?uploadId=1`, `/${key}?uploadId=2`]);
+
+  respond = ({ path }) =>
+    path.endsWith("prefix=") ? rejection(403, "AccessDenied") : new Response(uploadListing(""));
+  await fixture.store.removeUnfinished();
+  const failures = [
+    () => new Response("<ListMultipartUploadsResult>"),
+    () => new Response(uploadListing("<IsTruncated>true</IsTruncated>")),
+    () => rejection(403, "AccessDenied"),
+    ({ method }: Asked) =>
+      method === "GET" ? new Response(uploadListing(upload("1"))) : rejection(403, "AccessDenied"),
+  ];
+  for (respond of failures) {
+    await assert.rejects(fixture.store.removeUnfinished(), { code: "archive_failed" });
+  }
+});
+
+Deno.test("S3Store aborts an upload although the node's stop has canceled its requests", async () => {
+  const stopping = new AbortController();
+  let aborting: Promise<void> | undefined;
+  await using fixture = scripted(({ method }) => {
+    if (method === "PUT") {
+      stopping.abort(new Error("the node is stopping"));
+      aborting = store.abortWrites();
+    }
+    return new Response("<UploadId>1</UploadId>");
+  });
+  const store: S3Store = new S3Store("bucket", "a", () => fixture.settings, {
+    ...fixture.deps,
+    signal: stopping.signal,
+  });
+  const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
+  await assert.rejects(store.put("shop/0009/1.ltx", large, TIME_MS), /stopping/);
+  await aborting;
+  assert.equal(
+    fixture.asked.find(({ method }) => method === "DELETE")?.path,
+    "/a/shop/0009/1.ltx?uploadId=1",
+  );
+});
+
+Deno.test("S3Store counts a deletion as done only if the store confirms it", async () => {
+  await using fixture = scripted(() => new Response('<?xml version="1.0"?>\n  '));
+  await assert.rejects(fixture.store.remove(["shop/0000/1.ltx"]), /200 without DeleteResult/);
+});
+
 Deno.test("S3Store aborts its own stale multipart uploads once a day", async () => {
   const own = "a/shop/0009/0000000000000001-0000000000000001.ltx";
   const upload = (id: string, key: string, daysAgo: number) =>
@@ -310,7 +370,7 @@ Deno.test("S3Store aborts its own stale multipart uploads once a day", async () 
     }</Initiated></Upload>`;
   const uploads = upload("old", own, 8) + upload("running", own, 1) + upload("foreign", "a/film.mp4", 8);
   await using fixture = scripted(({ method }) =>
-    new Response(method === "GET" ? uploads : `<UploadId>1</UploadId>${COMPLETED}`)
+    new Response(method === "GET" ? uploadListing(uploads) : `<UploadId>1</UploadId>${COMPLETED}`)
   );
   const large = [new Uint8Array(LIMITS.archivePieceBytesMax), bytes("rest")];
   for (const name of ["shop/0009/1.ltx", "shop/0009/2.ltx"]) await fixture.store.put(name, large, TIME_MS);

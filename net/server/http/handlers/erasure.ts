@@ -8,7 +8,10 @@ import type { HttpResponse } from "../http_message.ts";
 /** `POST /v1/databases/{database}/erasure` */
 export async function erase(exchange: Exchange): Promise<HttpResponse> {
   const { timeout_ms: timeoutMs } = await exchange.body(ErasureRequestBody);
-  return exchange.respond(200, toBody(await exchange.node.erase(exchange.database, timeoutMs)));
+  return exchange.respond(
+    200,
+    toBody(await exchange.node.erase(exchange.database, timeoutMs, exchange.adminKey)),
+  );
 }
 
 /** `GET /v1/databases/{database}/erasure` */
@@ -20,7 +23,7 @@ export async function erasure(exchange: Exchange): Promise<HttpResponse> {
 }
 
 function toBody(erasure: Erasure): ResponseBody<"Erasure"> {
-  const { beganMs, isDropped, isDone, database, archive, members, logExpiresMs } = erasure;
+  const { beganMs, isDropped, isDone, database, archive, members, copies = [], logExpiresMs } = erasure;
   return {
     began: new Date(beganMs).toISOString(),
     dropped: isDropped,
@@ -28,6 +31,12 @@ function toBody(erasure: Erasure): ResponseBody<"Erasure"> {
     database,
     archive: archive ?? null,
     members: [...members],
+    copies: copies.map(({ isDropped, isCertain, isForeign, ...copy }) => ({
+      ...copy,
+      dropped: isDropped,
+      certain: isCertain,
+      foreign: isForeign,
+    })),
     log_expires: logExpiresMs === undefined ? null : new Date(logExpiresMs).toISOString(),
   };
 }

@@ -1,0 +1,151 @@
+/** Checks which databases an erasure reports as copies, and that it is not confirmed before they are erased. */
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { undoneName } from "../../../core/base/names/undone_name.ts";
+import { automaticEnding } from "../../../core/codec/automatic_ending.ts";
+import { mark, start } from "../../../tests/support/erasure_scene.ts";
+
+type Scene = Awaited<ReturnType<typeof start>>;
+
+const FILL = `CREATE TABLE note AS SELECT '${mark("row")}' AS body`;
+const LONG = "workspace-3f2b8c1e-9d4a-4e7b-a1c5-7b6e5d4c3b2a";
+
+async function copiesOf({ cluster, client }: Scene, database: string): Promise<string[]> {
+  const { copies } = await cluster.finish(client.database(database).erasure());
+  return copies.map(({ name, certain }) => certain ? name : `${name}?`);
+}
+
+/** Restarts the node after its Raft log has expired, so that it remembers no drop. */
+async function forgetDrops(scene: Scene): Promise<void> {
+  await scene.expireLog();
+  await scene.restart();
+}
+
+Deno.test("an erasure names its own copies, and is confirmed after its commands have erased them", async () => {
+  for (const [database, hasArchive] of [["acme", false], [LONG, true]] as const) {
+    await using scene = await start(1, { hasArchive });
+    const { cluster, client } = scene;
+    const neighbor = `${database}-eu`;
+    await scene.run(FILL, database);
+    await scene.run("CREATE TABLE other (a)", neighbor);
+    await cluster.finish(client.database(neighbor).branch(`${database}-test`));
+    await scene.rollBack(neighbor);
+    await scene.rollBack(neighbor, { keepAs: undoneName(database, 0, 1) });
+    const copies = [await scene.rollBack(database), await scene.rollBack(database, { keepAs: "zz-kept" })];
+    await cluster.finish(client.dropDatabase(database));
+    const { code, text } = await scene.erase({ database });
+    deepStrictEqual([code, await copiesOf(scene, database)], [1, copies], text);
+    match(text, /cannot know your own branches, backups/);
+
+    // The rows of a dropped database are live rows in its copy.
+    for (const copy of [...copies, "shop"]) await scene.erase({ database: copy });
+    await scene.expireLog();
+    strictEqual((await scene.erase({ database, status: true })).code, 1);
+    deepStrictEqual(await scene.follow(text), copies.flatMap((copy) => [`drop ${copy}`, `erase ${copy}`]));
+    strictEqual((await scene.erase({ database, status: true })).code, 3);
+    await scene.expireLog();
+    const last = await scene.erase({ database, status: true });
+    deepStrictEqual(
+      [last.code, scene.inFiles(), scene.inLogs(), scene.inArchive()],
+      [0, [], [], []],
+      last.text,
+    );
+  }
+});
+
+Deno.test("a dropped copy is found among the archive's names, and a truncated name gets no command", async () => {
+  await using scene = await start(1);
+  const { cluster, client } = scene;
+  await scene.run(FILL, LONG);
+  const hashed = (name: string) => ({ keepAs: undoneName(name, 0, 1, automaticEnding(name)) });
+  await scene.run("CREATE TABLE other (a)", `${LONG}-eu`);
+  const copies = [
+    await scene.rollBack("shop"),
+    await scene.rollBack(LONG),
+    await scene.rollBack(LONG, hashed(LONG)),
+  ];
+  for (const copy of [...copies, await scene.rollBack(`${LONG}-eu`, hashed(`${LONG}-eu`))]) {
+    await cluster.finish(client.dropDatabase(copy));
+  }
+  await forgetDrops(scene);
+  const [shop, long] = [await scene.erase(), await scene.erase({ database: LONG })];
+  deepStrictEqual([shop.code, long.code, await copiesOf(scene, LONG)], [1, 1, [copies[2], `${copies[1]}?`]]);
+  match(long.text, /\(dropped\) may be a copy/);
+  deepStrictEqual(await scene.follow(shop.text + long.text), [`erase ${copies[0]}`, `erase ${copies[2]}`]);
+
+  // The archive has no file of this copy now, but its erasure is unfinished.
+  await scene.restart();
+  await cluster.advance(1_000, 100);
+  deepStrictEqual(await copiesOf(scene, "shop"), [copies[0]]);
+  await cluster.advance(25_000, 200);
+  await scene.expireLog();
+  const codes = [await scene.erase({ status: true }), await scene.erase({ database: LONG, status: true })];
+  deepStrictEqual(codes.map(({ code }) => code), [0, 1]);
+});
+
+Deno.test("a restored copy is identified by its name, and so is a copy of a copy", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  const [short, truncated] = [undoneName("shop", 0, 1), undoneName(LONG, 0, 1)];
+  for (const name of [short, truncated, LONG, undoneName("shop-eu", 0, 1)]) await scene.run(FILL, name);
+  const nested = await scene.rollBack(short);
+  await scene.erase();
+  deepStrictEqual(await copiesOf(scene, "shop"), [short, nested]);
+  const { code, text } = await scene.erase({ database: LONG });
+  deepStrictEqual([code, await copiesOf(scene, LONG)], [1, [`${truncated}?`]]);
+  doesNotMatch(text, /walraft drop/);
+});
+
+Deno.test("a copy that stays must be erased after its original, and a later copy needs no erasure", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  const copy = await scene.rollBack("shop");
+  await scene.erase({ database: copy });
+  strictEqual((await scene.erase()).code, 1);
+  await scene.erase({ database: copy });
+  await scene.rollBack("shop");
+  await scene.rollBack("shop");
+  await scene.expireLog();
+  const { code, text } = await scene.erase({ status: true });
+  deepStrictEqual([code, await copiesOf(scene, "shop"), scene.inFiles()], [0, [copy], []], text);
+  match(text, /erased too, but keeps its live rows/);
+});
+
+Deno.test("without an archive, a copy that was dropped before the erasure needs none of its own", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  await scene.cluster.finish(scene.client.dropDatabase(await scene.rollBack("shop")));
+  deepStrictEqual([(await scene.erase()).code, scene.inFiles()], [3, []]);
+});
+
+Deno.test("an erasure is not confirmed after a rollback has put its copy back", async () => {
+  await using scene = await start(1);
+  const { cluster, db } = scene;
+  await scene.rollBack("shop", { keepAs: "kept" });
+  await cluster.advance(3_000, 100);
+  await scene.erase();
+  await cluster.finish(db.rollback({ to: "kept" }));
+  await scene.expireLog();
+  const { code, text } = await scene.erase({ status: true });
+  match(`${code} ${text}`, /^1 .*database from before the erasure.*NOT ERASED: kept \(dropped\)/s);
+
+  // The database that was once called "kept" is no copy of that name.
+  await scene.follow(text);
+  deepStrictEqual(await copiesOf(scene, "kept"), []);
+});
+
+Deno.test("a copy that this cluster did not drop gets no command, and an unreadable archive confirms nothing", async () => {
+  await using scene = await start(1);
+  const { store } = scene;
+  const copy = undoneName("shop", 0, 1);
+  const files = [...store.objects].filter(([name]) => name.startsWith("shop/000"));
+  await scene.erase();
+  await scene.expireLog();
+  for (const [name, object] of files) store.objects.set(name.replace("shop", copy), object);
+  const { code, text } = await scene.erase({ status: true });
+  deepStrictEqual([code, await scene.follow(text)], [1, []]);
+  match(text, /delete its directory from the archive/);
+  store.listDirectories = () => {
+    throw new Error("it is down");
+  };
+  match(
+    (await scene.erase({ status: true })).text,
+    /archive +NOT ERASED: its copies cannot be listed[^]*Not finished/,
+  );
+});

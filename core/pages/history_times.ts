@@ -133,6 +133,12 @@ export class HistoryTimes {
     return [rangeOf(from), rangeOf(to)];
   }
 
+  /** Returns the last entry of a range if the whole range was written by `wallMs`, and otherwise undefined. */
+  lastBy({ to }: IndexRange, wallMs: Milliseconds, publishedIndex: LogIndex): LogIndex | undefined {
+    const last = to === undefined ? publishedIndex : to - 1;
+    return (this.notBefore(last) ?? Infinity) <= wallMs ? last : undefined;
+  }
+
   stepsBackAfter(index: LogIndex): boolean {
     return (this.#steps.at(-1) ?? 0) > index;
   }

@@ -42,7 +42,7 @@ export async function indexAt(name: string, wallMs: Milliseconds, deps: SearchDe
       }: this node's history begins ${begin}; walraft status shows what limits it`,
     );
   }
-  const index = await scan(range, wallMs, deps);
+  const index = store.times.lastBy(range, wallMs, store.publishedIndex) ?? await scan(range, wallMs, deps);
   if (latest!.from === range.from) return index;
   const last = (latest!.to ?? store.publishedIndex + 1) - 1;
   const database = store.findAt(name, index);

@@ -85,7 +85,10 @@ export class HistoryWindow {
     if (clock.nowMs() - this.#steppedMs < stepMs) return;
     // A node that has just started knows no times until it learns the commit index.
     if (store.times.latestMs > 0) this.#steppedMs = clock.nowMs();
-    this.#byTime = store.times.around(clock.wallMs() - retainMs, clock.wallMs())?.from ?? 0;
+    const startMs = clock.wallMs() - retainMs;
+    const range = store.times.around(startMs, clock.wallMs());
+    // An idle cluster adds no sample, so the window must be able to pass the entries of its last one.
+    this.#byTime = range ? store.times.lastBy(range, startMs, store.publishedIndex) ?? range.from : 0;
   }
 
   #measure(): void {

@@ -146,3 +146,17 @@ Deno.test("a full disk discards only the oldest history, and the node logs that"
   ok(scene.store.publishedIndex - scene.historyFrom() >= 40, `from ${scene.historyFrom()}`);
   strictEqual(scene.cluster.events.filter(({ name }) => name === "history_shortened").length, 1);
 });
+
+Deno.test("an idle cluster's log expires although its last writes had the same time", async () => {
+  await using scene = await start(1, { retainMs: 10 * MINUTE_MS });
+  await scene.write();
+  await scene.cluster.execute("REPLACE INTO t VALUES (1, 'a deleted value')");
+  const { index } = await scene.cluster.execute("DELETE FROM t");
+  const writtenMs = scene.cluster.network.clock.wallMs();
+  await scene.pass(80 * MINUTE_MS);
+  deepStrictEqual([scene.isOnDisk(1, "a deleted value"), scene.historyFrom()], [false, index]);
+  deepStrictEqual(
+    await scene.cluster.rows(1, "SELECT * FROM t", { asOf: { wallMs: writtenMs + 75 * MINUTE_MS } }),
+    [],
+  );
+});

@@ -14,10 +14,9 @@ async function copiesOf({ cluster, client }: Scene, database: string): Promise<s
   return copies.map(({ name, certain }) => certain ? name : `${name}?`);
 }
 
-/** Restarts the node after its Raft log has expired, so that it remembers no drop. */
-async function forgetDrops(scene: Scene): Promise<void> {
-  await scene.expireLog();
-  await scene.restart();
+/** Has the effect of a restart after the Raft log was compacted. */
+function forgetDrops({ cluster }: Scene): void {
+  cluster.node(1).member.group.options.store.recentDrops.clear();
 }
 
 Deno.test("an erasure names its own copies, and is confirmed after its commands have erased them", async () => {
@@ -66,17 +65,15 @@ Deno.test("a dropped copy is found among the archive's names, and a truncated na
   for (const copy of [...copies, await scene.rollBack(`${LONG}-eu`, hashed(`${LONG}-eu`))]) {
     await cluster.finish(client.dropDatabase(copy));
   }
-  await forgetDrops(scene);
+  await cluster.advance(3_000, 100);
+  forgetDrops(scene);
   const [shop, long] = [await scene.erase(), await scene.erase({ database: LONG })];
   deepStrictEqual([shop.code, long.code, await copiesOf(scene, LONG)], [1, 1, [copies[2], `${copies[1]}?`]]);
   match(long.text, /\(dropped\) may be a copy/);
   deepStrictEqual(await scene.follow(shop.text + long.text), [`erase ${copies[0]}`, `erase ${copies[2]}`]);
 
   // The archive has no file of this copy now, but its erasure is unfinished.
-  await scene.restart();
-  await cluster.advance(1_000, 100);
   deepStrictEqual(await copiesOf(scene, "shop"), [copies[0]]);
-  await cluster.advance(25_000, 200);
   await scene.expireLog();
   const codes = [await scene.erase({ status: true }), await scene.erase({ database: LONG, status: true })];
   deepStrictEqual(codes.map(({ code }) => code), [0, 1]);

@@ -110,7 +110,10 @@ export interface Databases {
   rollback(name: string, options: RollbackOptions): Promise<RollbackResponse>;
   /** Makes a paused database live, and returns whether it was paused. */
   resume(name: string, timeoutMs: Milliseconds): Promise<boolean>;
-  /** Begins to destroy a database's deleted data and history, or all of a dropped database. The leader continues. */
+  /**
+   * Begins to destroy a database's deleted data and history, or all of a dropped database. The leader continues.
+   * A retry with the same idempotency key begins no second erasure.
+   */
   erase(name: string, timeoutMs: Milliseconds, idempotencyKey?: string): Promise<Erasure>;
   /** Returns the progress of the name's latest erasure, or null if none is on record. */
   erasure(name: string, timeoutMs: Milliseconds): Promise<Erasure | null>;

@@ -10,7 +10,7 @@ export const NEARBY_TESTS: Readonly<Record<string, readonly string[]>> = {
   "core/group/concurrent": ["core/sql/journal", "net/server/sessions/concurrent_test.ts"],
   "core/group/fleet": ["tests/node/fleet_copies_test.ts"],
   "core/archive": [],
-  "core/group/erasure": ["net/cli/admin/erase_test.ts"],
+  "core/group/erasure": ["net/cli/admin/erase_test.ts", "net/cli/admin/erase_copies_test.ts"],
   "core/sql/writer": [],
   "core/executor/spool": [],
   "net/cli/backup": [],

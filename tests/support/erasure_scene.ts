@@ -63,6 +63,8 @@ export async function start(size: number, { hasArchive = true } = {}) {
       fixture.serve(cluster.member(id));
     },
     async restart() {
+      // A crashed node's timers still fire, and would expire the Raft log that the next one uses.
+      cluster.node(1).member.group.storage.retention.tick = () => {};
       await cluster.restart(1);
       fixture.serve(cluster.member(1));
     },

@@ -14,8 +14,7 @@ export const UNTRUNCATED_LENGTH = 20;
  * @param ending marks a copy that the next replacement of its database may drop: `-auto`, or `-auto-HASH`
  */
 export function undoneName(name: string, wallMs: number, count: number, ending = ""): string {
-  const time = timeText(wallMs).slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
-  return withSuffix(name, `-undone-${time}${count === 1 ? "" : `-${count}`}${ending}`);
+  return withSuffix(name, `-undone-${timeInName(wallMs)}${count === 1 ? "" : `-${count}`}${ending}`);
 }
 
 /** Whether `keepAs` has the form that `undoneName` returns for this database. */
@@ -43,17 +42,19 @@ export function copyPrefixOf(name: string): string {
   return `${name}-undone-`.slice(0, UNTRUNCATED_LENGTH);
 }
 
-/** Returns the time in a generated name. For a copy of a copy, that is the first copy's time, unless it is truncated. */
-export function undoneTimeOf(copy: string): number | undefined {
-  const [, ...parts] = /-undone-(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d)/.exec(copy) ?? [];
-  return parts.length === 0
-    ? undefined
-    : Date.parse(`${parts.slice(0, 3).join("-")}T${parts.slice(3).join(":")}Z`);
+/** Whether a generated name has a time up to `wallMs`. For a copy of a copy, the first copy's time counts. */
+export function isUndoneBy(copy: string, wallMs: number): boolean {
+  const [, time] = /-undone-(\d{8}-\d{6})/.exec(copy) ?? [];
+  return time !== undefined && time <= timeInName(wallMs);
 }
 
 /** Whether a generated name ends in a hash of its database's name. */
 export function hasHash(copy: string): boolean {
   return /-auto-[0-9a-f]+$/.test(copy);
+}
+
+function timeInName(wallMs: number): string {
+  return timeText(wallMs).slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
 }
 
 function withSuffix(name: string, suffix: string): string {

@@ -2,7 +2,7 @@
 import type { ArchiveEraser } from "../../archive/check/archive_eraser.ts";
 import { NodeError } from "../../base/errors.ts";
 import type { DatabaseId, LogIndex } from "../../base/ids.ts";
-import { copyPrefixOf, undoneTimeOf } from "../../base/names/undone_name.ts";
+import { copyPrefixOf, isUndoneBy } from "../../base/names/undone_name.ts";
 import type { NameHistory, PageStore } from "../../pages/page_store.ts";
 import { type Certainty, certaintyOf, formerNamesOf } from "./copy_origins.ts";
 import type { ErasureRow } from "./erasure_table.ts";
@@ -108,6 +108,7 @@ export class Copies {
   }
 
   #hasEarlyName(name: string): boolean {
-    return (undoneTimeOf(name) ?? Infinity) < (this.#row.cleanMs ?? Infinity) + CLOCK_ERROR_MS;
+    const { cleanMs } = this.#row;
+    return cleanMs === null || isUndoneBy(name, cleanMs + CLOCK_ERROR_MS);
   }
 }

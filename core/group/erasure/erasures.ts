@@ -309,9 +309,8 @@ export class Erasures {
     }
     if (this.#archive !== undefined && archive?.state === "done") {
       try {
-        found.push(
-          ...await search.inArchive(await this.#archive.eraserFor(row.name, 0, clock.nowMs() + LEASE_MS)),
-        );
+        const eraser = await this.#archive.eraserFor(row.name, 0, clock.nowMs() + LEASE_MS);
+        for (const copy of await search.inArchive(eraser)) found.push(copy);
       } catch (error) {
         archive = { state: "blocked", reason: `its copies cannot be listed: ${messageOf(error)}` };
       }

@@ -42,7 +42,7 @@ export async function indexAt(name: string, wallMs: Milliseconds, deps: SearchDe
       }: this node's history begins ${begin}; walraft status shows what limits it`,
     );
   }
-  const index = store.times.lastBy(range, wallMs, store.publishedIndex) ?? await scan(range, wallMs, deps);
+  const index = await scan(range, wallMs, deps);
   if (latest!.from === range.from) return index;
   const last = (latest!.to ?? store.publishedIndex + 1) - 1;
   const database = store.findAt(name, index);
@@ -56,6 +56,10 @@ export async function indexAt(name: string, wallMs: Milliseconds, deps: SearchDe
 
 async function scan(range: IndexRange, wallMs: Milliseconds, deps: SearchDeps): Promise<LogIndex> {
   const { store, log, clock } = deps;
+  // The log may have expired through the end of the range.
+  const isCompacted = range.from + 1 < log.firstIndex();
+  const sampled = isCompacted ? store.times.lastBy(range, wallMs, store.publishedIndex) : undefined;
+  if (sampled !== undefined) return sampled;
   const last = range.to === undefined ? store.publishedIndex : range.to - 1;
   let found = range.from;
   for (let from = Math.max(range.from + 1, log.firstIndex()); from <= last;) {

@@ -105,6 +105,16 @@ Deno.test("a copy that stays must be erased after its original, and a later copy
   match(text, /erased too, but keeps its live rows/);
 });
 
+Deno.test("a dropped copy whose name is later than the erasure does not count", async () => {
+  await using scene = await start(1);
+  await scene.erase();
+  await scene.expireLog();
+  await scene.cluster.finish(scene.client.dropDatabase(await scene.rollBack("shop")));
+  await scene.cluster.advance(3_000, 100);
+  forgetDrops(scene);
+  strictEqual((await scene.erase({ status: true })).code, 0);
+});
+
 Deno.test("without an archive, a copy that was dropped before the erasure needs none of its own", async () => {
   await using scene = await start(1, { hasArchive: false });
   await scene.cluster.finish(scene.client.dropDatabase(await scene.rollBack("shop")));

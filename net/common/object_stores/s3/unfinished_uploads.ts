@@ -96,7 +96,7 @@ export class UnfinishedUploads {
       const { body } = await this.#requests.send(what, { method: "GET", query });
       const page = readUploads(new TextDecoder().decode(body));
       if (page === undefined) throw archiveFailed(what, "the response is not a complete listing of uploads");
-      found.push(...page.uploads.filter(({ key }) => this.#isArchiveFile(key)));
+      for (const upload of page.uploads) if (this.#isArchiveFile(upload.key)) found.push(upload);
       if (page.next === undefined) return found;
       markers = page.next;
     }

@@ -178,6 +178,7 @@ Deno.test("a store that ignores If-None-Match can neither start a fleet nor admi
   let checksCondition = false;
   await using store = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, async (request) => {
     const [{ pathname, search }, body] = [new URL(request.url), await request.bytes()];
+    if (search.startsWith("?delete")) return new Response("<DeleteResult></DeleteResult>");
     if (search !== "") return new Response("<ListBucketResult></ListBucketResult>");
     const stored = objects.get(pathname);
     if (request.method === "GET") {

@@ -53,6 +53,7 @@ export class MockAws implements AsyncDisposable {
       this.bucketRequests.push(request);
       if (this.revoked.has(signer ?? "")) return MockAws.error(400, "ExpiredToken", "The token has expired");
       if (method === "GET" && path !== "/bucket") return MockAws.error(404, "NoSuchKey", "No such key");
+      if (new URL(raw.url).searchParams.has("delete")) return new Response("<DeleteResult></DeleteResult>");
       return new Response("<ListBucketResult></ListBucketResult>");
     }
     this.requests.push(request);

@@ -115,6 +115,25 @@ Deno.test("a dropped copy whose name is later than the erasure does not count", 
   strictEqual((await scene.erase({ status: true })).code, 0);
 });
 
+Deno.test("no report names a reused name, a neighbor's former copy, or a copy from after the erasure", async () => {
+  await using scene = await start(1);
+  const { cluster, client } = scene;
+  const rollBackAndReturn = async (name: string, keepAs: string): Promise<void> => {
+    await scene.rollBack(name, { keepAs });
+    await cluster.advance(2_000, 100);
+    const { keptAs } = await cluster.finish(client.database(name).rollback({ to: keepAs }));
+    await cluster.finish(client.dropDatabase(keptAs));
+  };
+  await cluster.finish(client.dropDatabase(await scene.rollBack("shop", { keepAs: "reused" })));
+  for (const name of ["reused", "neighbor"]) await scene.run("CREATE TABLE other (a)", name);
+  await rollBackAndReturn("neighbor", "neighbor-kept");
+  await cluster.finish(client.dropDatabase("neighbor"));
+  await scene.erase();
+  await rollBackAndReturn("shop", "later");
+  const { code, text } = await scene.erase({ status: true });
+  deepStrictEqual([code, await copiesOf(scene, "shop")], [3, []], text);
+});
+
 Deno.test("without an archive, a copy that was dropped before the erasure needs none of its own", async () => {
   await using scene = await start(1, { hasArchive: false });
   await scene.cluster.finish(scene.client.dropDatabase(await scene.rollBack("shop")));

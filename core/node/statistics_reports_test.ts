@@ -1,5 +1,6 @@
 import { deepStrictEqual, doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
 import { deployment } from "../../tests/support/module_text.ts";
+import { inExecutor } from "../../tests/support/inline_engine.ts";
 import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
 import { createRows, ViewBorrower } from "../../tests/support/view_borrower.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
@@ -141,8 +142,8 @@ test("failures keep names but no values", 1, async (cluster) => {
 
 test("a statement that crashes its executor counts as one error", 1, async (cluster) => {
   cluster.isDeadly = ({ sql }) => sql.includes("666");
-  await rejects(cluster.rows(1, "SELECT 666"));
-  await rejects(cluster.execute("INSERT INTO t (v) VALUES (666)"));
+  await rejects(cluster.rows(1, inExecutor("SELECT 666")));
+  await rejects(cluster.execute(inExecutor("INSERT INTO t (v) VALUES (666)")));
   for (const sql of ["SELECT ?", INSERT]) strictEqual((await tallyOf(cluster, sql)).errors, 1);
 });
 
@@ -225,7 +226,7 @@ test("commits that exceed a quota or the disk count as one error each", 1, async
 test("a query whose executor hangs counts as one error", 1, async (cluster) => {
   const gates = [cluster.member(1).readerGate, cluster.member(1).writerGate];
   for (const gate of gates) gate.hold();
-  await rejects(cluster.rows(1, "SELECT 1", { timeoutMs: 100 }), { code: "timeout" });
+  await rejects(cluster.rows(1, inExecutor("SELECT 1"), { timeoutMs: 100 }), { code: "timeout" });
   for (const gate of gates) gate.release();
   strictEqual((await tallyOf(cluster, "SELECT ?")).errors, 1);
 });

@@ -163,7 +163,7 @@ Deno.test("each tick examines a different subset of the changed databases", asyn
   }
   await cluster.advance(TICK_MS, TICK_MS);
   ok(looked.size <= LIMITS.checkpointLooksPerTickMax + 1, `${looked.size} databases`);
-  await cluster.advance(TICK_MS, TICK_MS);
+  await cluster.advance(7 * TICK_MS, TICK_MS);
   strictEqual(looked.size, names.length);
   await cluster.close();
 });

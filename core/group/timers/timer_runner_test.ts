@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { deployment } from "../../../tests/support/module_text.ts";
-import { metric, NodeCluster } from "../../../tests/support/node_cluster.ts";
+import { metric, NO_INLINE_WORK, NodeCluster } from "../../../tests/support/node_cluster.ts";
 import type { NodeId } from "../../base/ids.ts";
 
 const BEAT_MS = 10_000;
@@ -123,7 +123,7 @@ Deno.test("a restored database keeps its timers, and runs them once it is resume
 });
 
 Deno.test("a timer that cannot run is retried and counts as late until it succeeds", async () => {
-  const cluster = await NodeCluster.start(1);
+  const cluster = await NodeCluster.start(1, { inline: NO_INLINE_WORK });
   await deploy(cluster, 1, { tidy: 1_000 });
   cluster.isDeadly = ({ sql }) => sql.startsWith("SELECT module");
   await pass(cluster, 8_000);

@@ -1,7 +1,6 @@
 import { deepStrictEqual, doesNotMatch, ok, rejects, strictEqual } from "node:assert/strict";
 import { deployment } from "../../tests/support/module_text.ts";
-import { inExecutor } from "../../tests/support/inline_engine.ts";
-import { metric, NodeCluster } from "../../tests/support/node_cluster.ts";
+import { metric, NO_INLINE_WORK, NodeCluster, type NodeTuning } from "../../tests/support/node_cluster.ts";
 import { createRows, ViewBorrower } from "../../tests/support/view_borrower.ts";
 import { SETTINGS_DATABASE } from "../base/settings.ts";
 import { IDLE_MS_MAX } from "../executor/pool/pool_timing.ts";
@@ -13,9 +12,14 @@ import { newTally, type Tally } from "../sql/statistics/tally.ts";
 const OPTIONS = { format: "json", rowShape: "arrays", timeoutMs: 5_000 } as const;
 const INSERT = "INSERT INTO t (v) VALUES (?)";
 
-function test(name: string, size: number, body: (cluster: NodeCluster) => Promise<void>): void {
+function test(
+  name: string,
+  size: number,
+  body: (cluster: NodeCluster) => Promise<void>,
+  tuning: NodeTuning = {},
+): void {
   Deno.test(name, async () => {
-    const cluster = await NodeCluster.start(size);
+    const cluster = await NodeCluster.start(size, tuning);
     await cluster.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, v)");
     await cluster.execute("INSERT INTO t VALUES (1, 'secret'), (2, 'b'), (3, 'c')");
     await body(cluster);
@@ -142,10 +146,10 @@ test("failures keep names but no values", 1, async (cluster) => {
 
 test("a statement that crashes its executor counts as one error", 1, async (cluster) => {
   cluster.isDeadly = ({ sql }) => sql.includes("666");
-  await rejects(cluster.rows(1, inExecutor("SELECT 666")));
-  await rejects(cluster.execute(inExecutor("INSERT INTO t (v) VALUES (666)")));
+  await rejects(cluster.rows(1, "SELECT 666"));
+  await rejects(cluster.execute("INSERT INTO t (v) VALUES (666)"));
   for (const sql of ["SELECT ?", INSERT]) strictEqual((await tallyOf(cluster, sql)).errors, 1);
-});
+}, { inline: NO_INLINE_WORK });
 
 test("a serving process's queries count, but not toward a recreated database", 1, async (cluster) => {
   const node = cluster.node(1);
@@ -226,10 +230,10 @@ test("commits that exceed a quota or the disk count as one error each", 1, async
 test("a query whose executor hangs counts as one error", 1, async (cluster) => {
   const gates = [cluster.member(1).readerGate, cluster.member(1).writerGate];
   for (const gate of gates) gate.hold();
-  await rejects(cluster.rows(1, inExecutor("SELECT 1"), { timeoutMs: 100 }), { code: "timeout" });
+  await rejects(cluster.rows(1, "SELECT 1", { timeoutMs: 100 }), { code: "timeout" });
   for (const gate of gates) gate.release();
   strictEqual((await tallyOf(cluster, "SELECT ?")).errors, 1);
-});
+}, { inline: NO_INLINE_WORK });
 
 test("timers and live queries count once per run, and outlast their executors", 1, async (cluster) => {
   const sql = "SELECT count(*) FROM t";

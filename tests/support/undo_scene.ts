@@ -1,6 +1,6 @@
 /** A simulated cluster with history, and a way to compare whole databases. */
 import type { Database } from "../../net/client/database.ts";
-import { planUndo } from "../../net/client/undo/plan_undo.ts";
+import { UndoPlanner } from "../../net/client/undo/plan_undo.ts";
 import { runUndo, type UndoResult } from "../../net/client/undo/run_undo.ts";
 import type { UndoChoices } from "../../net/client/undo/undo_choices.ts";
 import { quoteText } from "../../net/common/value_text.ts";
@@ -54,7 +54,7 @@ export async function undo(
   index: number,
   choices: UndoChoices = {},
 ): Promise<UndoResult> {
-  return await runUndo(database, await planUndo(database, index, choices), false);
+  return await runUndo(database, await new UndoPlanner(database, index).plan(choices), false);
 }
 
 /** Returns every table's values with their types, and the triggers in their order. */

@@ -38,7 +38,13 @@ export const UNDO = clientCommand({
       kind: "boolean",
       name: "keep-edited",
       default: false,
-      help: "skip updated rows that were changed again later",
+      help: "keep the cells that were changed again later, and restore the others",
+    },
+    {
+      kind: "boolean",
+      name: "skip-conflicts",
+      default: false,
+      help: "leave out the rows whose key is taken or whose parent is gone, and the rows that depend on them",
     },
     {
       kind: "texts",
@@ -55,14 +61,15 @@ export const UNDO = clientCommand({
   ],
   examples: ["walraft undo shop --since 2h", "walraft undo shop 8120", "walraft undo shop 8120 --yes"],
   notes:
-    `The list shows the largest changes first: + is inserted, - is deleted and ~ is updated. An undo is one
-transaction. It restores the rows exactly, or changes nothing and names the rows that prevent it. Without --yes, the
-transaction is rolled back. Other writes to the database wait while it runs.`,
+    `The list shows schema changes first, and then the largest changes: + is inserted, - is deleted and ~ is
+updated. An undo is one transaction. It restores the changed cells exactly, or changes nothing and names the rows that
+prevent it. Without --yes, the transaction is rolled back. Other writes to the database wait while it runs.`,
   timeout: { defaultMs: 600_000, help: "time limit for each request, and for the transaction" },
   read(given) {
-    const { index, since, until, yes, sql, wholeEntry, keepEdited, leave, restore } = given;
+    const { index, since, until, yes, sql, wholeEntry, keepEdited, skipConflicts, leave, restore } = given;
     if (
-      index === undefined && (yes || sql || wholeEntry || keepEdited || leave.length + restore.length > 0)
+      index === undefined &&
+      (yes || sql || wholeEntry || keepEdited || skipConflicts || leave.length + restore.length > 0)
     ) {
       throw new UsageError(
         `Specify the index of the change to undo; walraft undo ${given.database} lists them`,

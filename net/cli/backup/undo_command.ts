@@ -1,9 +1,15 @@
 /** Runs `walraft undo`. */
 import type { Database } from "../../client/mod.ts";
-import { planUndo } from "../../client/undo/plan_undo.ts";
-import { type ChangeSearch, describeChange, findChanges } from "../../client/undo/recent_changes.ts";
-import { type Remedy, UndoRefused } from "../../client/undo/refusal.ts";
-import { describeEffects, runUndo } from "../../client/undo/run_undo.ts";
+import { findNextSteps, type NextSteps, type Option, purposeOf } from "../../client/undo/next_steps.ts";
+import { type UndoPlan, UndoPlanner } from "../../client/undo/plan_undo.ts";
+import {
+  type ChangeSearch,
+  changesSchema,
+  describeChange,
+  findChanges,
+} from "../../client/undo/recent_changes.ts";
+import { UndoRefused } from "../../client/undo/refusal.ts";
+import { describeEffects, describeExceptions, runUndo } from "../../client/undo/run_undo.ts";
 import { scriptOf } from "../../client/undo/steps.ts";
 import type { UndoChoices } from "../../client/undo/undo_choices.ts";
 import { visible } from "../../common/visible_text.ts";
@@ -12,7 +18,7 @@ import { type ClientContext, clusterOption } from "../connection/client_command.
 import { alignTable } from "../terminal/table_format.ts";
 import { noteDueTimers } from "./paused_notes.ts";
 
-/** The number of changes that the list shows, which fits on a screen. */
+/** The number of row changes that the list shows, which fits on a screen. */
 const LISTED_MAX = 20;
 
 export interface UndoOptions extends UndoChoices {
@@ -27,19 +33,24 @@ export interface UndoOptions extends UndoChoices {
 }
 
 export async function runUndoCommand(options: UndoOptions, context: ClientContext): Promise<number> {
-  const { index, search, tables, timeoutMs } = options;
+  const { search, tables, timeoutMs } = options;
   const database = context.client.database(options.database);
+  if (options.index === undefined) {
+    await list(database, { ...search, tables }, timeoutMs, context);
+    return EXIT.ok;
+  }
+  const [index, limits] = [Number(options.index), { timeoutMs, signal: context.signal }];
+  const planner = new UndoPlanner(database, index, limits);
   try {
-    if (index === undefined) await list(database, { ...search, tables }, timeoutMs, context);
-    else await undo(database, Number(index), options, context);
+    await undo(database, await planner.plan(options), options, context);
     return EXIT.ok;
   } catch (error) {
     if (!(error instanceof UndoRefused)) throw error;
-    const failure = index === undefined ? "Cannot list the changes" : `Cannot undo ${index}`;
-    const advice = error.remedies.map((remedy) =>
-      `\n  ${adviceFor(remedy, database.name, Number(index), clusterOption(options))}`
-    );
-    throw new Error(`${failure}: ${visible(error.message)}. Nothing was changed.${advice.join("")}`);
+    const rehearse = async (choices: UndoChoices) =>
+      runUndo(database, await planner.plan(choices), true, limits);
+    const advice = adviceFor(await findNextSteps(error, options, rehearse), options);
+    const failure = `Cannot undo ${index}: ${visible(error.message)}. Nothing was changed.`;
+    throw new Error([failure, ...advice].join("\n  "));
   }
 }
 
@@ -49,8 +60,8 @@ async function list(
   timeoutMs: number,
   { output, signal }: ClientContext,
 ): Promise<void> {
-  const { changes, entryCount, examinedCount } = await findChanges(database, search, { timeoutMs, signal });
-  const rows = changes.slice(0, LISTED_MAX).map((change) => [
+  const { changes, entryCount, isComplete } = await findChanges(database, search, { timeoutMs, signal });
+  const rows = changes.slice(0, changes.filter(changesSchema).length + LISTED_MAX).map((change) => [
     String(change.index),
     localTime(change.time),
     String(change.transactions ?? "unknown"),
@@ -58,16 +69,16 @@ async function list(
   ]);
   if (rows.length > 0) {
     output.stdout(
-      alignTable(["INDEX", "TIME", "TRANSACTIONS", "ROWS"], rows, [true, false, true], output.columns),
+      alignTable(["INDEX", "TIME", "TRANSACTIONS", "CHANGES"], rows, [true, false, true], output.columns),
     );
   } else {
     output.stderr(
       "No matching changes are in the history. For older ones, use walraft branch --as-of.\n",
     );
   }
-  if (changes.length <= LISTED_MAX && examinedCount === entryCount) return;
+  if (changes.length === rows.length && isComplete) return;
   output.stderr(
-    `Note: only the largest changes in ${entryCount} log entries are listed; ` +
+    `Note: only the schema changes and the largest changes in ${entryCount} log entries are listed; ` +
       "to see others, pass --since, --until or --table\n",
   );
 }
@@ -79,16 +90,16 @@ function localTime(time: Date): string {
 
 async function undo(
   database: Database,
-  index: number,
+  plan: UndoPlan,
   options: UndoOptions,
   context: ClientContext,
 ): Promise<void> {
   const { output, signal } = context;
   const { name } = database;
   const limits = { timeoutMs: options.timeoutMs, signal };
-  const plan = await planUndo(database, index, options, limits);
+  const { index } = plan.entry;
   if (options.sql) {
-    for (const part of scriptOf(plan.steps)) output.stdout(part);
+    for (const part of scriptOf(plan.steps())) output.stdout(part);
   } else {
     const result = await runUndo(database, plan, !options.yes, limits);
     const effects = visible(describeEffects(result.tables));
@@ -101,8 +112,8 @@ async function undo(
         : [` at index ${result.index}`, `run walraft undo ${name} ${result.index}${repeated(options)}`];
       output.stdout(`Undid ${index}${place}. To revert, ${revert} ${clusterOption(options)}\n`);
     }
-    for (const rows of result.skipped) {
-      output.stdout(`Skipped, because they changed since: ${visible(rows)}\n`);
+    for (const [heading, rows] of describeExceptions(result)) {
+      output.stdout(`${heading}:\n${rows.map((row) => `  ${visible(row)}\n`).join("")}`);
     }
   }
   if (plan.leftAlone.length > 0) {
@@ -124,21 +135,25 @@ function word(name: string): string {
   return /^[\w.]+$/.test(name) ? name : `'${visible(name).replaceAll("'", "'\\''")}'`;
 }
 
-function adviceFor(remedy: Remedy, database: string, index: number, cluster: string): string {
-  switch (remedy.option) {
-    case "wholeEntry":
-      return "To undo all of them, pass --whole-entry. Without --yes, that shows the row counts.";
-    case "keepEdited":
-      return "To skip those rows, pass --keep-edited.";
-    case "leave":
-      return `To leave that table to its triggers, as for counters and audit logs, pass --leave ${
-        word(remedy.table)
-      }`;
-    case "restore":
-      return `To suspend the trigger and restore that table's rows, pass --restore ${word(remedy.table)}`;
-    case "rollback":
-      return `To undo it together with all later writes, run walraft rollback ${database} --as-of ${
-        index - 1
-      } ${cluster}`;
+function adviceFor(
+  { alternatives, obstacle, suggestsRollback }: NextSteps,
+  given: UndoOptions,
+): string[] {
+  const { database, index } = given;
+  const advice = alternatives.map((options) =>
+    `To ${visible(options.map(purposeOf).join(", and to "))}, pass ${options.map(flagOf).join(" ")}`
+  );
+  if (obstacle !== undefined) advice.push(`More options would not help: ${visible(obstacle)}.`);
+  if (suggestsRollback) {
+    advice.push(
+      "To undo it together with all later writes, " +
+        `run walraft rollback ${database} --as-of ${Number(index) - 1} ${clusterOption(given)}`,
+    );
   }
+  return advice;
+}
+
+function flagOf(option: Option): string {
+  const flag = `--${option.option.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)}`;
+  return "table" in option ? `${flag} ${word(option.table)}` : flag;
 }

@@ -22,13 +22,12 @@ Deno.test("undo lists changes, rehearses one, prints it and applies it", () =>
     const mistaken = await stateOf(db);
     match(
       await run(""),
-      new RegExp(`^ +${index}  \\S+ \\S+ +1  customer -1, ticket -2, stats ~1\n.*schema change`, "m"),
+      new RegExp(
+        `created table customer.*\\n +${index}  \\S+ \\S+ +1  customer -1, ticket -2, stats ~1\n`,
+        "m",
+      ),
     );
     match(await run(`--since ${index} --table nothing`), /^No matching changes/);
-    await rejects(
-      run(`${index} --yes`),
-      /writes to stats. Nothing was changed.\n.*--leave stats\n.*--restore stats$/,
-    );
     await rejects(run(`${index + 9}`), /has no change to this database at that index/);
     await rejects(run(`${index} --leave stat`), /no table stat /);
     match(
@@ -41,11 +40,30 @@ Deno.test("undo lists changes, rehearses one, prints it and applies it", () =>
     );
     deepEqual(await stateOf(db), mistaken);
     const [, revert] = /To revert, run walraft undo main (.*)/.exec(
-      await run(`${index} --restore stats --yes`),
+      await run(`${index} --yes`),
     )!;
     deepEqual(await stateOf(db), expected);
     await run(`${revert} --yes`);
     deepEqual(await stateOf(db), mistaken);
+
+    // The advice has every option that the undo needs, and none that fails.
+    const wrong = await db.batch(["UPDATE customer SET name = 'oops'", "DELETE FROM ticket"]);
+    await db.batch(["UPDATE customer SET name = 'B' WHERE id = 2", "INSERT INTO ticket (id) VALUES (4)"]);
+    await rejects(
+      run(`${wrong.index}`),
+      /name of customer \(id = 2\). Nothing was changed.\n[^\n]*pass --keep-edited --skip-conflicts$/,
+    );
+    match(
+      await run(`${wrong.index} --keep-edited --skip-conflicts`),
+      /^Would restore 1 row of ticket.*\n.*kept:\n  name of customer \(id = 2\)\n.*left out:\n  ticket \(id = 4\) is blocked/,
+    );
+    await db.execute("CREATE TRIGGER k BEFORE INSERT ON ticket BEGIN SELECT RAISE(ABORT, 'closed'); END");
+    const added = await db.batch(["UPDATE customer SET name = 'x'", "DELETE FROM ticket"]);
+    await db.execute("UPDATE customer SET name = 'y'");
+    await rejects(
+      run(`${added.index}`),
+      /changed.\n  More options would not help: .*closed.*\n.*walraft rollback[^\n]*$/,
+    );
   }));
 
 Deno.test("undo rejects options that would have no effect", () => {

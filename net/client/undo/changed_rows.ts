@@ -1,33 +1,22 @@
 /** Collects an entry's changes to one table as statements that fill a temporary table. */
-import { LIMITS } from "../../../core/base/limits.ts";
 import { sqlLiteral } from "../../common/value_text.ts";
-import type { Json } from "../calls/attempt.ts";
 import { decodeValue } from "../values/json_values.ts";
 import type { SqlParameter } from "../values/row_types.ts";
+import type { StoredChange } from "./log_entries.ts";
 import { ROLLBACK, UndoRefused } from "./refusal.ts";
+import type { TableShape } from "./schema.ts";
+import { numbered, STATEMENT_LENGTH, temporaryTable } from "./sql_parts.ts";
 import type { Write } from "./steps.ts";
+import type { UniqueKey } from "./unique_keys.ts";
 
-/** A change in the feed's form `stored`, with its values still in JSON. */
-export interface StoredChange {
-  readonly op: "insert" | "update" | "delete";
-  readonly key: Json;
-  readonly old: Json | null;
-  readonly new: Json | null;
-  readonly rowid?: Json;
-}
-
-export interface TableFacts {
-  readonly table: string;
-  /** The columns that can be written. */
-  readonly stored: readonly string[];
-  /** The columns that refer to a rowid. */
-  readonly foreignKeys: readonly string[];
+export interface TableFacts extends TableShape {
+  readonly uniqueKeys: readonly UniqueKey[];
+  /** The columns of each foreign key. */
+  readonly foreignKeys: readonly (readonly string[])[];
   readonly isUtf8: boolean;
 }
 
-/** The length at which a statement is full. A character takes up to three bytes, so this is within the limit. */
-const STATEMENT_LENGTH = LIMITS.statementBytesMax / 8;
-/** A statement is also full at this many parameters, which leaves room for the widest row. */
+/** A statement is full at this many parameters, which leaves room for the widest row. */
 const PARAMETERS_MAX = 20_000;
 /** A value with a longer literal is bound, so that a large row does not exceed the size of a statement. */
 const LITERAL_LENGTH_MAX = 1_024;
@@ -35,45 +24,53 @@ const LITERAL_LENGTH_MAX = 1_024;
 /**
  * The changes to the rows that have the same key columns. A table has two such groups if its key can be NULL. The
  * temporary table has the columns `op`, `hidden` for the rowid, and `kN`, `oN` and `nN` for the key, the old row and
- * the new row.
+ * the new row. The undo restores the cells whose `oN` and `nN` differ. If it leaves a row out, the `op` of an update
+ * becomes `skipped`, and that of a deletion becomes `omitted`.
  */
 export class ChangedRows {
+  readonly facts: TableFacts;
   readonly table: string;
   readonly keys: readonly string[];
-  /** The stored columns, and then the generated ones that have a foreign key. */
+  /** The stored columns, and then the generated ones. */
   readonly columns: readonly string[];
-  readonly stored: readonly string[];
   /** The qualified name of the temporary table. */
   readonly temporary: string;
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
   /** The columns that at least one update changed. */
   readonly updatedColumns = new Set<string>();
-  /** The name of the rowid, if it is neither a column nor the key. */
-  rowidName: string | undefined;
-  readonly #isUtf8: boolean;
-  /** The literals of the deleted rows' keys. */
-  readonly #deletedKeys: string[] = [];
-  /** The literals that the undo puts back into each foreign key column. */
-  readonly #restored: ReadonlyMap<string, Set<string>>;
+  /** The keys of the updated and the deleted rows, each as a list of literals. */
+  readonly changedKeys = { update: [] as string[], delete: [] as string[] };
+  /** The values that the undo puts back into each foreign key, each as a list of literals. */
+  readonly restoredReferences: ReadonlyMap<readonly string[], Set<string>>;
+  /** The values that updates removed from each unique key and stored in it, in lowercase. */
+  readonly #uniqueValues: ReadonlyMap<UniqueKey, { old: Set<string>; now: Set<string> }>;
   readonly #statements: Write[] = [];
   #pending = { printed: [] as string[], bound: [] as string[], params: [] as SqlParameter[], length: 0 };
 
-  constructor({ table, stored, foreignKeys, isUtf8 }: TableFacts, keys: readonly string[], number: number) {
-    this.table = table;
+  constructor(facts: TableFacts, keys: readonly string[], number: number) {
+    this.facts = facts;
+    this.table = facts.table;
     this.keys = keys;
-    this.columns = [...new Set([...stored, ...foreignKeys])];
-    this.stored = stored;
+    this.columns = [...facts.stored, ...facts.generated];
     this.temporary = `temp.undo_rows_${number}`;
-    this.#restored = new Map(foreignKeys.map((name) => [name, new Set()]));
-    this.#isUtf8 = isUtf8;
+    this.restoredReferences = new Map(facts.foreignKeys.map((columns) => [columns, new Set()]));
+    this.#uniqueValues = new Map(facts.uniqueKeys.map((key) => [key, { old: new Set(), now: new Set() }]));
+  }
+
+  /** Whether only the hidden rowid identifies these rows. */
+  get isKeyless(): boolean {
+    return this.keys[0] === this.facts.hiddenRowid;
+  }
+
+  /** Whether an update took a unique value that another one gave up, as in a shift or a swap. */
+  get hasShiftedValues(): boolean {
+    return [...this.#uniqueValues.values()].some(({ old, now }) => [...old].some((value) => now.has(value)));
   }
 
   /** Returns the length of the SQL that the change needs. */
   add({ op, key, old, new: now, rowid }: StoredChange): number {
     this.counts[op === "insert" ? "inserted" : op === "update" ? "updated" : "deleted"]++;
-    const [hiddenName, hidden = null] = rowid === undefined ? [] : Object.entries(rowid)[0]!;
-    this.rowidName ??= hiddenName;
-    const cells: unknown[] = [op, hidden];
+    const cells: unknown[] = [op, rowid === undefined ? null : Object.values(rowid)[0]];
     for (const name of this.keys) cells.push(key[name]);
     for (const row of [old, now]) for (const name of this.columns) cells.push(row && row[name]);
     const literals = cells.map((cell) => this.#literal(cell));
@@ -98,42 +95,38 @@ export class ChangedRows {
     return printed.length;
   }
 
-  /** Returns the keys of the deleted rows, if they are integers. */
-  deletedIds(): Set<bigint> {
-    return idsIn(this.#deletedKeys);
-  }
-
-  /** Returns the parent IDs that the undo puts back into a foreign key column. */
-  restoredIds(column: string): Set<bigint> {
-    return idsIn(this.#restored.get(column) ?? []);
-  }
-
   /** Returns the statements that create and fill the temporary table. */
   finish(): Write[] {
     this.#flush();
-    const numbered = (prefix: string, names: readonly string[]): string[] =>
-      names.map((_, at) => prefix + at);
-    const columns = [
-      ...numbered("k", this.keys),
-      ...numbered("o", this.columns),
-      ...numbered("n", this.columns),
-    ];
-    return [
-      { sql: `CREATE TABLE ${this.temporary} (op, hidden, ${columns.join(", ")})` },
-      ...this.#statements,
-    ];
+    const values = [...numbered("o", this.columns), ...numbered("n", this.columns)];
+    const keys = numbered("k", this.keys);
+    return temporaryTable(this.temporary, ["op", "hidden", ...keys, ...values], keys, this.#statements);
   }
 
   /** @param literals the key, the old row and the new row */
   #noteRestored(op: "update" | "delete", literals: readonly string[]): void {
     const { keys, columns } = this;
-    if (op === "delete") this.#deletedKeys.push(literals[0]!);
+    const valuesOf = (names: readonly string[]): [string[], string[]] => {
+      const places = names.map((name) => keys.length + columns.indexOf(name));
+      return [places.map((at) => literals[at]!), places.map((at) => literals[at + columns.length]!)];
+    };
+    this.changedKeys[op].push(literals.slice(0, keys.length).join());
+    for (const [names, restored] of this.restoredReferences) {
+      const [old, now] = valuesOf(names);
+      if (!old.includes("NULL") && old.join() !== now.join()) restored.add(old.join());
+    }
+    if (op === "delete") return;
     columns.forEach((name, at) => {
-      const [old, now] = [literals[keys.length + at]!, literals[keys.length + columns.length + at]];
-      if (old === now) return;
-      if (op === "update" && at < this.stored.length) this.updatedColumns.add(name);
-      this.#restored.get(name)?.add(old);
+      if (literals[keys.length + at] !== literals[keys.length + columns.length + at]) {
+        this.updatedColumns.add(name);
+      }
     });
+    for (const [key, values] of this.#uniqueValues) {
+      const [old, now] = valuesOf(key.columns).map((each) => each.join().toLowerCase()) as [string, string];
+      if (old === now) continue;
+      if (old !== "null") values.old.add(old);
+      values.now.add(now);
+    }
   }
 
   #flush(): void {
@@ -151,19 +144,9 @@ export class ChangedRows {
   #literal(cell: unknown): string {
     if (Number.isSafeInteger(cell)) return String(cell);
     if (!isInvalidText(cell)) return sqlLiteral(decodeValue(cell));
-    if (this.#isUtf8) return `CAST(${sqlLiteral(decodeValue(cell.text))} AS TEXT)`;
+    if (this.facts.isUtf8) return `CAST(${sqlLiteral(decodeValue(cell.text))} AS TEXT)`;
     throw new UndoRefused(`a row of ${this.table} has text that is not valid UTF-16`, ROLLBACK);
   }
-}
-
-/** A foreign key also matches an ID that is stored as text or as a REAL. */
-function idsIn(literals: Iterable<string>): Set<bigint> {
-  const ids = new Set<bigint>();
-  for (const literal of literals) {
-    const digits = /^'?(-?\d+)(?:\.0)?'?$/.exec(literal)?.[1];
-    if (digits !== undefined) ids.add(BigInt(digits));
-  }
-  return ids;
 }
 
 function isInvalidText(cell: unknown): cell is { readonly text: unknown } {

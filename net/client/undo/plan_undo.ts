@@ -1,111 +1,146 @@
 /** Turns a log entry into the steps that reverse it. Planning only reads, and holds no lock. */
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
+import { sqlLiteral } from "../../common/value_text.ts";
 import type { Database } from "../database.ts";
 import type { CallOptions } from "../values/row_types.ts";
-import { ChangedRows, type StoredChange } from "./changed_rows.ts";
-import {
-  type LogEntry,
-  notInHistory,
-  readChanges,
-  readEntries,
-  readSummary,
-  type TableCounts,
-} from "./log_entries.ts";
-import { orphanSteps, readReferences, type Reference, reissueChecks } from "./references.ts";
-import { ROLLBACK, UndoRefused } from "./refusal.ts";
+import { ChangedRows } from "./changed_rows.ts";
+import { type Counter, findCounters } from "./counters.ts";
+import { derivedValueSteps } from "./derived_values.ts";
+import { Examination, LaterEntries } from "./examination.ts";
+import { renumberingSteps } from "./hidden_rowids.ts";
+import { History, type LogEntry, notInHistory, type TableCounts } from "./log_entries.ts";
+import { orphanSteps, parentSteps, readReferences, type Reference } from "./references.ts";
+import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
-import { firstDifference, hasKeyword, readerOf, readSchema, type Schema, storedColumns } from "./schema.ts";
+import { firstDifference, hasKeyword, readSchema, readShape, type Schema } from "./schema.ts";
 import { sequenceSteps } from "./sequences.ts";
-import type { Check, Step } from "./steps.ts";
+import { joined } from "./sql_parts.ts";
+import type { Check, Conflict, Phases, Step } from "./steps.ts";
+import { triggersIn } from "./trigger_text.ts";
 import { suspensionSteps } from "./triggers.ts";
 import { selectTables, type UndoChoices } from "./undo_choices.ts";
-import { requireSameOptions, shadowSteps, shadowTables } from "./virtual_tables.ts";
+import { capitalsTable, keyConflicts, readUniqueKeys } from "./unique_keys.ts";
+import { virtualTableSteps } from "./virtual_tables.ts";
 
 export interface UndoPlan {
   readonly entry: LogEntry;
-  /** What the entry did to the tables that the undo restores. */
-  readonly tables: readonly TableCounts[];
   /** The parts of walraft's own state that the entry changed, such as `jobs`. They are not restored. */
   readonly leftAlone: readonly string[];
-  readonly steps: readonly Step[];
+  readonly examination: Examination;
+  /** Returns the steps, with the examination's findings so far. */
+  steps(): readonly Step[];
+  /** A query that runs after the steps, and returns the `TableCounts` of the restored rows. */
+  readonly tally: string;
 }
 
 /** The plan is held in memory. A larger one would also block writes for longer than a transaction may. */
 const SQL_LENGTH_MAX = 256 * 1024 * 1024;
 const SYSTEM_TABLE = /^sqlite_walraft_(jobs|modules)$/;
 
-/** @throws UndoRefused */
-export async function planUndo(
-  database: Database,
-  index: number,
-  choices: UndoChoices = {},
-  options: CallOptions = {},
-): Promise<UndoPlan> {
-  const [entry] = await readEntries(database, index, 1, options);
-  const summary = entry?.index === index ? await readSummary(database, index, options) : undefined;
-  if (entry === undefined || summary === undefined) throw notInHistory();
-  const read = readerOf(database, options);
-  const schema = await readSchema(read, index);
-  requireSameSchema(await readSchema(read, index - 1), schema);
-  if (!choices.wholeEntry) requireOneTransaction(entry);
-  // Later changes to the schema fail the plan's first check.
-  const { rows: [[version] = []], index: now } = await database.query("PRAGMA schema_version", [], {
-    ...options,
-    rows: "arrays",
-    level: "linearizable",
-  });
-  const current = Number(version) === schema.version ? schema : await readSchema(read, now);
-  const { tables, isSelected } = selectTables(summary, schema, current, choices);
-  const references = await readReferences(read, index);
-  const groups = await readGroups(database, index, { tables, schema, references }, options);
-  if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
-  // The summary matches rows by rowid, and the feed by key. They can disagree on which triggers matter.
-  const counts = countsOf(groups);
-  const both = { ...summary, tables: [...tables, ...counts] };
-  const { suspended, written, virtual } = selectTables(both, schema, current, choices);
-  const shadows = shadowTables(schema, virtual, summary.omitted);
-  const source = { tables: shadows, schema, references, firstNumber: groups.length };
-  const shadowGroups = await readGroups(database, index, source, options);
-  await requireSameOptions(read, index, shadows);
-  const shadowChecks = shadowSteps(shadows, shadowGroups);
-  const rows = groups.map((group) => new RowSteps(group));
-  const orphans = orphanSteps(current === schema ? references : await readReferences(read, now), written);
-  const triggers = suspensionSteps(current, suspended);
-  const hasConflictClause = ({ table }: ChangedRows): boolean =>
-    schema.objects.some((each) => each.name === table && hasKeyword(each, "conflict"));
-  const steps: Step[] = [
-    ...[...groups, ...shadowGroups].flatMap((group) => group.finish()),
-    {
-      rows:
-        `SELECT 'version ' || schema_version FROM pragma_schema_version WHERE schema_version <> ${current.version}`,
-      problem: "the schema changed while the undo was being prepared",
-    },
-    ...choices.keepEdited ? [] : [requireInEffect(rows)],
-    ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true)),
-    ...await reissueChecks(read, { index, now }, schema, references, groups),
-    ...orphans.before,
-    ...shadowChecks.before,
-    ...triggers.before,
-    // This order frees unique values before they are needed.
-    ...rows.flatMap((each) => each.deleteInserted()),
-    ...rows.flatMap((each, at) => each.revertUpdated(hasConflictClause(groups[at]!))),
-    ...rows.flatMap((each) => each.insertDeleted()),
-    ...summary.omitted.includes("sqlite_sequence") ? await sequenceSteps(read, index, isSelected) : [],
-    ...triggers.after,
-    ...rows.map((each) => each.requireRestored()),
-    ...orphans.after,
-    ...shadowChecks.after,
-  ];
-  const leftAlone = summary.omitted.flatMap((table) => SYSTEM_TABLE.exec(table)?.[1] ?? []);
-  return { entry, tables: counts, leftAlone, steps };
-}
+/** Plans the undo of one entry, for any choices. */
+export class UndoPlanner {
+  readonly #history: History;
+  readonly #later: LaterEntries;
+  readonly #index: number;
 
-/** Without this check, a second undo would report the restored rows as conflicts. */
-function requireInEffect(groups: readonly RowSteps[]): Check {
-  const conditions = groups.map(({ isInEffect }) => isInEffect).join(", ");
-  return {
-    rows: `SELECT 'all of its rows are as they were before it' WHERE 1 NOT IN (${conditions})`,
-    problem: "the change is already undone",
-  };
+  constructor(database: Database, index: number, options: CallOptions = {}) {
+    this.#history = new History(database, options);
+    this.#later = new LaterEntries(this.#history);
+    this.#index = index;
+  }
+
+  /** @throws UndoRefused */
+  async plan(choices: UndoChoices = {}): Promise<UndoPlan> {
+    const [history, index] = [this.#history, this.#index];
+    const { read } = history;
+    const [entry] = await history.entries(index, index, 1);
+    const summary = entry && await history.summary(index);
+    if (entry === undefined || summary === undefined) throw notInHistory();
+    const schema = await readSchema(read, index);
+    requireSameSchema(await readSchema(read, index - 1), schema);
+    if (!choices.wholeEntry) requireOneTransaction(entry);
+    // Later changes to the schema fail the plan's first check.
+    const now = await this.#later.now();
+    const current = await readSchema(read, now);
+    const { tables, isSelected } = selectTables(summary, schema, current, choices);
+    const references = await readReferences(read, index);
+    const readGroups = groupReader(history, { index, now }, current, references);
+    const groups: ChangedRows[] = [];
+    for (const { table } of tables) groups.push(...await readGroups(table));
+    if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
+    const rows = groups.map((group) => new RowSteps(group));
+    const allTriggers = triggersIn(current.objects);
+    const counters = await findCounters({ read, index, triggers: allTriggers, groups: rows, choices });
+    // The summary matches rows by rowid, and the feed by key. They can disagree on which triggers matter.
+    const writes = { ...summary, tables: [...tables, ...rows.map((each) => writesTo(each, counters))] };
+    const { triggers, written, virtual } = selectTables(writes, schema, current, choices);
+    const indexes = await virtualTableSteps(
+      { read, index, schema, omitted: summary.omitted, readGroups },
+      virtual,
+    );
+
+    const examination = new Examination(this.#later, index, now);
+    const reused = new Map<RowSteps, readonly Conflict[]>();
+    const conflicts = new Map(rows.map((each) => [each, keyConflicts(each)]));
+    const parents: Phases[] = [];
+    for (const each of rows) {
+      reused.set(each, await examination.watchUpdated(each));
+      for (const reference of references.filter(({ table }) => table === each.rows.table)) {
+        const temporary = `temp.undo_parents_${parents.length}`;
+        const found = await parentSteps({ read, index, examination, groups }, each, reference, temporary);
+        conflicts.get(each)!.push(...found.conflicts);
+        parents.push(found);
+      }
+    }
+    await examination.finish();
+
+    const insertions: Step[] = [];
+    for (const each of rows) {
+      const search = { read, index, objects: current.objects, triggers: allTriggers };
+      insertions.push(...await renumberingSteps(search, each), ...each.insertDeleted());
+    }
+    const orphans = orphanSteps(await readReferences(read, now), written);
+    const derived = derivedValueSteps(triggers, rows, counters, choices.restore?.map(foldCase) ?? []);
+    const suspension = suspensionSteps(triggers);
+    const hasConflictClause = ({ rows: { table } }: RowSteps): boolean =>
+      schema.objects.some((each) => each.name === table && hasKeyword(each, "conflict"));
+    const leaveRemedy = ({ rows: { table } }: RowSteps): Remedy[] =>
+      triggers.derived.has(foldCase(table)) ? [{ option: "leave", table }] : [];
+    const foldsUnicode = groups.some(({ facts }) => facts.uniqueKeys.some((key) => key.foldsUnicode));
+    const skips = choices.skipConflicts === true;
+    const preparation: Step[] = [
+      ...groups.flatMap((group) => group.finish()),
+      {
+        rows: `SELECT '' FROM pragma_schema_version WHERE schema_version <> ${current.version}`,
+        problem: "the schema changed while the undo was being prepared",
+      },
+      requireNotUndone(rows),
+    ];
+    const changes: Step[] = [
+      ...foldsUnicode ? capitalsTable() : [],
+      ...parents.flatMap(({ before }) => before),
+      ...conflictSteps(reused, skips, []),
+      ...[derived, ...counters].flatMap(({ before }) => before),
+      ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true, leaveRemedy(each))),
+      ...conflictSteps(conflicts, skips, counters),
+      ...skips ? rows.flatMap(requireNoLostRows) : [],
+      ...[orphans, ...indexes, suspension].flatMap(({ before }) => before),
+      // This order frees unique values before they are needed.
+      ...rows.flatMap((each) => each.deleteInserted()),
+      ...rows.flatMap((each) => each.revertUpdated(hasConflictClause(each))),
+      ...insertions,
+      ...summary.omitted.includes("sqlite_sequence") ? await sequenceSteps(read, index, isSelected) : [],
+      ...rows.map((each) => each.requireRestored()),
+      ...[...counters, derived, suspension, orphans, ...parents, ...indexes].flatMap(({ after }) => after),
+    ];
+    return {
+      entry,
+      leftAlone: summary.omitted.flatMap((table) => SYSTEM_TABLE.exec(table)?.[1] ?? []),
+      examination,
+      steps: () => [...preparation, ...examination.steps(), ...changes],
+      tally: tallyOf(rows),
+    };
+  }
 }
 
 function requireSameSchema(before: Schema, after: Schema): void {
@@ -123,43 +158,101 @@ function requireOneTransaction({ transactions }: LogEntry): void {
   ]);
 }
 
-async function readGroups(
-  database: Database,
-  index: number,
-  { tables, schema, references, firstNumber = 0 }: {
-    readonly tables: readonly { readonly table: string }[];
-    readonly schema: Schema;
-    readonly references: readonly Reference[];
-    /** The number of the first temporary table. */
-    readonly firstNumber?: number;
-  },
-  options: CallOptions,
-): Promise<ChangedRows[]> {
-  const groups = new Map<string, ChangedRows>();
-  let length = 0;
-  for (const { table } of tables) {
-    const stored = await storedColumns(readerOf(database, options), index, table);
-    const foreignKeys = references.flatMap((each) =>
-      each.table === table && each.parentRowid ? each.column : []
-    );
-    const facts = { table, stored, foreignKeys, isUtf8: schema.isUtf8 };
-    for await (const changes of readChanges(database, index, table, options)) {
-      for (const change of changes as unknown as StoredChange[]) {
-        const keys = Object.keys(change.key);
-        const id = [table, ...keys].join("\0");
-        if (!groups.has(id)) groups.set(id, new ChangedRows(facts, keys, firstNumber + groups.size));
-        length += groups.get(id)!.add(change);
+/** Returns a function that reads the entry's changes to a table, within one limit for all tables. */
+function groupReader(
+  history: History,
+  { index, now }: { readonly index: number; readonly now: number },
+  current: Schema,
+  references: readonly Reference[],
+): (table: string) => Promise<ChangedRows[]> {
+  let [count, length] = [0, 0];
+  return async (table) => {
+    const shape = await readShape(history.read, index, table);
+    const facts = {
+      ...shape,
+      uniqueKeys: await readUniqueKeys(history.read, now, current, shape),
+      foreignKeys: references.filter((each) => each.table === table).map(({ columns }) => columns),
+      isUtf8: current.isUtf8,
+    };
+    const groups = new Map<boolean, ChangedRows>();
+    for await (const changes of history.changes(index, [table])) {
+      for (const change of changes) {
+        const hasKey = Object.hasOwn(change.key, shape.keys[0]!);
+        if (!groups.has(hasKey)) {
+          groups.set(hasKey, new ChangedRows(facts, hasKey ? shape.keys : Object.keys(change.key), count++));
+        }
+        length += groups.get(hasKey)!.add(change);
       }
       if (length > SQL_LENGTH_MAX) throw new UndoRefused("the changed rows exceed 256 MiB", ROLLBACK);
     }
-  }
-  return [...groups.values()];
+    return [...groups.values()];
+  };
 }
 
-function countsOf(groups: readonly ChangedRows[]): TableCounts[] {
-  return [...new Set(groups.map(({ table }) => table))].map((table) => {
-    const sum = (kind: keyof ChangedRows["counts"]): number =>
-      groups.reduce((total, group) => total + (group.table === table ? group.counts[kind] : 0), 0);
-    return { table, inserted: sum("inserted"), updated: sum("updated"), deleted: sum("deleted") };
+/** Returns a group's counts, plus the kinds of statements that only the undo runs. */
+function writesTo(steps: RowSteps, counters: readonly Counter[]): TableCounts {
+  const { table, counts: { inserted, updated, deleted }, hasShiftedValues } = steps.rows;
+  const hasCounter = counters.some(({ rows }) => rows === steps);
+  return {
+    table,
+    inserted,
+    updated: updated + Number(hasCounter),
+    deleted: deleted + Number(hasShiftedValues),
+  };
+}
+
+function requireNotUndone(rows: readonly RowSteps[]): Check {
+  const isPending = rows.map((each) =>
+    `EXISTS (SELECT 1 FROM ${each.rows.temporary} u WHERE ${each.isUnrestored()})`
+  );
+  const hasInserted = rows.flatMap((each) =>
+    each.rows.counts.inserted === 0
+      ? []
+      : `EXISTS (${each.check(`op = 'insert' AND ${each.exists()}`, "").rows})`
+  );
+  return {
+    rows: `SELECT '' WHERE NOT ${joined([...isPending, ...hasInserted], "OR")}`,
+    problem: "the change is already undone",
+  };
+}
+
+/** Rejects the conflicts. If their rows are skipped first, the rows that depend on those are skipped too. */
+function conflictSteps(
+  conflicts: ReadonlyMap<RowSteps, readonly Conflict[]>,
+  skips: boolean,
+  counters: readonly Counter[],
+): Step[] {
+  const remedies: readonly Remedy[] = skips ? [] : [{ option: "skipConflicts" }];
+  const checks = [...conflicts.values()].flat().map((conflict) => ({ ...conflict, remedies }));
+  if (!skips) return checks;
+  const repeat = [...conflicts].flatMap(([steps, own]) => {
+    const kept = steps.rows.columns.filter((name) =>
+      counters.some(({ rows, column }) => rows === steps && column === foldCase(name))
+    );
+    return own.flatMap((conflict): Step[] => [
+      { rows: conflict.rows, report: "skipped" },
+      steps.leaveOut(conflict, kept),
+    ]);
   });
+  return [{ repeat }, ...checks];
+}
+
+/** A changed key is a deletion and an insertion, so undoing only the insertion would lose the row. */
+function requireNoLostRows(steps: RowSteps): Check[] {
+  const { table, counts } = steps.rows;
+  if (counts.inserted === 0) return [];
+  const problem = `the entry may have given rows of ${table} other keys, so leaving them out could lose them`;
+  return [steps.check("op = 'omitted'", problem)];
+}
+
+function tallyOf(rows: readonly RowSteps[]): string {
+  const counts = rows.map((each, at) => {
+    const totals = ["op = 'insert'", each.reverts(), "op = 'delete'"]
+      .map((condition) => `(SELECT count(*) FROM ${each.rows.temporary} u WHERE ${condition})`);
+    return `(${at}, ${sqlLiteral(each.rows.table)}, ${totals.join(", ")})`;
+  });
+  return 'SELECT column2 AS "table", sum(column3) AS inserted, sum(column4) AS updated, sum(column5) AS deleted ' +
+    `FROM (VALUES ${
+      counts.join(", ")
+    }) WHERE column3 + column4 + column5 > 0 GROUP BY 1 ORDER BY min(column1)`;
 }

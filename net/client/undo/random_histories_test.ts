@@ -1,50 +1,48 @@
 import { deepEqual, ok } from "node:assert/strict";
+import { sized } from "../../../tests/support/rotation.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import {
-  COUNTER,
-  SEARCH,
-  SHOP,
-  STAMP,
-  stateOf,
-  undo,
-  withHistory,
-} from "../../../tests/support/undo_scene.ts";
+import { undo, withHistory } from "../../../tests/support/undo_scene.ts";
+import { BLOG_COLUMNS, RandomBlog } from "../../../tests/support/undo_schemas.ts";
+import type { Database } from "../database.ts";
 import { isWalraftError } from "../walraft_error.ts";
 import { UndoRefused } from "./refusal.ts";
 
-const SEEDS = Number(Deno.env.get("UNDO_SEEDS") ?? 10);
-const SCHEMA = [
-  ...SHOP,
-  ...SEARCH,
-  ...STAMP,
-  ...COUNTER,
-  "CREATE TABLE tag (id, label UNIQUE, ticket REFERENCES ticket ON DELETE SET NULL, PRIMARY KEY (id)) WITHOUT ROWID",
-  "INSERT INTO tag VALUES (1, 'l1', 1), (2, 'l2', 3), (3, 'l3', NULL)",
-];
-const TABLES = ["customer", "ticket", "tag"] as const;
+const SEEDS = Number(Deno.env.get("UNDO_SEEDS") ?? sized(12, 300));
+const LATER_WRITES = 6;
 
-/** Returns writes to different rows. Each stores a value that no other one does, except for a tag's label. */
-function writesOf(random: SeededRandom, count: number, name: string): string[] {
-  const upTo = (max: number): number => 1 + Math.floor(random.next() * max);
-  const writes = new Map<string, string>();
-  while (writes.size < count) {
-    const [table, id, value] = [TABLES[upTo(3) - 1]!, upTo(6), `'${name}${writes.size}'`];
-    const [row, change] = {
-      customer: [value, `name = ${value}`],
-      ticket: [
-        `${upTo(4)}, ${value}, 'new', 0`,
-        `${upTo(2) === 1 ? `customer = ${upTo(4)}, title` : "state"} = ${value}`,
-      ],
-      tag: [`'l${upTo(6)}', ${upTo(5)}`, `label = ${value}`],
-    }[table];
-    const choices = [
-      `INSERT INTO ${table} VALUES (${id}, ${row})`,
-      `UPDATE ${table} SET ${change} WHERE id = ${id}`,
-      `DELETE FROM ${table} WHERE id = ${id}`,
-    ];
-    if (!writes.has(table + id)) writes.set(table + id, choices[id > 4 ? 0 : upTo(3) - 1]!);
+type Row = Readonly<Record<string, unknown>>;
+/** Rows by names such as `post 3`. */
+type Rows = ReadonlyMap<string, Row>;
+
+const ALL_ROWS = Object.entries(BLOG_COLUMNS).map(([table, columns]) =>
+  `SELECT '${table} ' || id, json_object(${
+    [...columns, "children"].map((name) => `'${name}', ${name}`)
+  }) FROM ${table}`
+).join(" UNION ALL ");
+
+async function rowsOf(db: Database): Promise<Rows> {
+  const { rows } = await db.query(ALL_ROWS, [], { rows: "arrays" });
+  return new Map(rows.map(([name, row]) => [String(name), JSON.parse(String(row))]));
+}
+
+/**
+ * Returns the cells and keys that a write changed, and the keys that it needs. A counter is not among them, because
+ * only triggers change it.
+ */
+function footprint(before: Rows, after: Rows): { changed: Set<string>; needed: Set<string> } {
+  const [changed, needed] = [new Set<string>(), new Set<string>()];
+  for (const name of new Set([...before.keys(), ...after.keys()])) {
+    const [key, unique, ...others] = BLOG_COLUMNS[name.split(" ")[0] as keyof typeof BLOG_COLUMNS];
+    const [old, now] = [before.get(name), after.get(name)];
+    for (const column of [key, unique, ...others].filter((each) => old?.[each] !== now?.[each])) {
+      changed.add(column === key ? name : `${name} ${column}`);
+      for (const row of [old, now].filter((each) => each !== undefined)) {
+        if (column === unique) changed.add(`${column} ${row[column]}`);
+        if (column in BLOG_COLUMNS) needed.add(`${column} ${row[column]}`);
+      }
+    }
   }
-  return [...writes.values()];
+  return { changed, needed };
 }
 
 function ignoreConstraint(error: unknown): undefined {
@@ -53,37 +51,44 @@ function ignoreConstraint(error: unknown): undefined {
 
 Deno.test("after random histories, an undo equals a database without the mistake or changes nothing", () =>
   withHistory(1, async ({ client }) => {
-    const outcomes = { exact: 0, refused: 0 };
+    const outcomes = { independent: 0, overlapping: 0, refused: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const random = new SeededRandom(seed);
+      const blog = new RandomBlog(new SeededRandom(seed));
       const [db, control] = [client.database(`db${seed}`), client.database(`control${seed}`)];
-      await db.batch(SCHEMA);
+      const stateOf = async (each: Database) => ({
+        seed,
+        rows: await rowsOf(each),
+        words: (await each.query(blog.search)).rows,
+      });
+      await db.batch(blog.schema);
+      let rows = await rowsOf(db);
+      /** Returns undefined if the statements failed or changed nothing. */
+      const run = async (statements: readonly string[]) => {
+        const before = rows;
+        const result = await db.batch(statements).catch(ignoreConstraint);
+        const effect = footprint(before, rows = await rowsOf(db));
+        return result && effect.changed.size > 0 ? { ...effect, index: result.index } : undefined;
+      };
       let mistake;
-      while (!mistake?.results.some(({ changes }) => changes > 0)) {
-        mistake = await db.batch(writesOf(random, 2, "mistake")).catch(ignoreConstraint);
-      }
-      // A write that failed or found no row because of the mistake is not repaired.
+      while (mistake === undefined) mistake = await run(blog.mistake());
+      const touched = mistake.changed.union(mistake.needed);
       const later: string[] = [];
-      for (const sql of writesOf(random, 4, "later")) {
-        if ((await db.execute(sql).catch(ignoreConstraint))?.changes) later.push(sql);
+      let overlaps = false;
+      while (later.length < LATER_WRITES) {
+        // A write that would store a value that the mistake stored leaves no trace, and is not repaired.
+        const sql = blog.write();
+        const effect = await run([sql]);
+        if (effect === undefined) continue;
+        later.push(sql);
+        overlaps ||= !effect.changed.isDisjointFrom(touched);
       }
       const before = await stateOf(db);
-      const refusal: unknown = await undo(db, mistake.index, { leave: ["stats"] }).then(
-        () => undefined,
-        (error) => error,
-      );
-      if (refusal === undefined) await control.batch([...SCHEMA, ...later]);
-      else {
-        ok(
-          refusal instanceof UndoRefused && /\(\w+ = |tag to ticket/.test(refusal.message),
-          `seed ${seed}: ${refusal}`,
-        );
-      }
-      deepEqual(
-        { seed, ...await stateOf(db) },
-        { seed, ...refusal === undefined ? await stateOf(control) : before },
-      );
-      outcomes[refusal === undefined ? "exact" : "refused"]++;
+      const refusal: unknown = await undo(db, mistake.index).then(() => undefined, (error) => error);
+      if (refusal === undefined) await control.batch([...blog.schema, ...later]);
+      else ok(refusal instanceof UndoRefused && overlaps, `seed ${seed}: ${refusal}`);
+      deepEqual(await stateOf(db), refusal === undefined ? await stateOf(control) : before);
+      outcomes[refusal !== undefined ? "refused" : overlaps ? "overlapping" : "independent"]++;
     }
-    ok(outcomes.exact >= SEEDS / 3 && outcomes.refused > 0, JSON.stringify(outcomes));
+    console.log(outcomes);
+    ok(outcomes.independent >= SEEDS / 4 && outcomes.refused > 0, JSON.stringify(outcomes));
   }));

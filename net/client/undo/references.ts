@@ -3,38 +3,36 @@ import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { sqlLiteral } from "../../common/value_text.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { ChangedRows } from "./changed_rows.ts";
-import { redefined } from "./refusal.ts";
-import { RowSteps } from "./row_steps.ts";
-import { hasKeyword, type ReadAt, type Schema, storedColumns } from "./schema.ts";
-import type { Check, Step } from "./steps.ts";
+import type { Examination } from "./examination.ts";
+import type { RowSteps } from "./row_steps.ts";
+import { isSameName, type ReadAt, readShape } from "./schema.ts";
+import { insertions, numbered, pairsEqual, quotedList, temporaryTable, valueLists } from "./sql_parts.ts";
+import type { Conflict, Phases } from "./steps.ts";
 
 export interface Reference {
   readonly table: string;
-  readonly column: string;
+  readonly columns: readonly string[];
   /** In lowercase. */
   readonly parent: string;
-  /** The parent's column, if it is the rowid. SQLite can issue a deleted row's value again. */
-  readonly parentRowid: string | undefined;
+  /** Undefined if the foreign key refers to the primary key. */
+  readonly parentColumns: readonly string[] | undefined;
 }
 
-/** The number of parent rows above an ID that are compared. One unchanged row is enough. */
-const WITNESSES_MAX = 100;
+const MISSING_PARENTS = "rows would refer to missing rows";
 
 export async function readReferences(read: ReadAt, index: number): Promise<Reference[]> {
   const rows = await read(
     index,
-    `SELECT s.name, f."from", f."table", (
-       SELECT name FROM pragma_table_info(f."table", 'main')
-       WHERE pk = 1 AND name = coalesce(f."to", name) COLLATE NOCASE
-         AND NOT EXISTS (SELECT 1 FROM pragma_index_list(f."table", 'main') WHERE origin = 'pk'))
+    `SELECT s.name, json_group_array(f."from" ORDER BY f.seq), f."table",
+       iif(f."to" IS NULL, 'null', json_group_array(f."to" ORDER BY f.seq))
      FROM sqlite_schema s, pragma_foreign_key_list(s.name, 'main') f
-     WHERE s.type = 'table' AND s.rootpage > 0 AND s.name NOT GLOB 'sqlite_*'`,
+     WHERE s.type = 'table' AND s.rootpage > 0 AND s.name NOT GLOB 'sqlite_*' GROUP BY s.name, f.id`,
   );
-  return (rows as readonly (readonly [string, string, string, string | null])[]).map((row) => ({
+  return (rows as readonly (readonly [string, string, string, string])[]).map((row) => ({
     table: row[0],
-    column: row[1],
+    columns: JSON.parse(row[1]),
     parent: foldCase(row[2]),
-    parentRowid: row[3] ?? undefined,
+    parentColumns: JSON.parse(row[3]) ?? undefined,
   }));
 }
 
@@ -45,7 +43,7 @@ export async function readReferences(read: ReadAt, index: number): Promise<Refer
 export function orphanSteps(
   references: readonly Reference[],
   written: ReadonlySet<string>,
-): { before: Step[]; after: Step[] } {
+): Phases {
   const concerned = references.filter(({ table, parent }) =>
     written.has(foldCase(table)) || written.has(parent)
   );
@@ -63,66 +61,86 @@ export function orphanSteps(
       { sql: `CREATE TABLE temp.undo_orphans AS ${orphans}` },
       { sql: "CREATE INDEX temp.undo_orphan_ids ON undo_orphans (child, id)" },
     ],
-    after: [{ rows, problem: "rows would refer to missing rows" }],
+    after: [{ rows, problem: MISSING_PARENTS }],
   };
 }
 
-/**
- * Rejects the restored references whose parent ID may now belong to another row. SQLite issues an ID again only after
- * its row and all higher ones were deleted, so an unchanged row at or above the ID rules that out.
- * The entry is at `index`, and the current state at `now`.
- */
-export async function reissueChecks(
-  read: ReadAt,
-  { index, now }: { readonly index: number; readonly now: number },
-  schema: Schema,
-  references: readonly Reference[],
-  groups: readonly ChangedRows[],
-): Promise<Check[]> {
-  const checks: Check[] = [];
-  for (const { table, column, parent, parentRowid } of references) {
-    const definition = schema.objects.find(({ type, name }) => type === "table" && foldCase(name) === parent);
-    if (parentRowid === undefined || definition === undefined || hasKeyword(definition, "autoincrement")) {
-      continue;
-    }
-    const [source, id] = [`main.${quoteName(parent)}`, quoteName(parentRowid)];
-    const parents = groups.find((group) => foldCase(group.table) === parent);
-    for (const group of groups.filter((each) => each.table === table)) {
-      const deleted = parents?.deletedIds();
-      const ids = [...group.restoredIds(column)].filter((value) => !deleted?.has(value));
-      if (ids.length === 0) continue;
-      const highest = ids.reduce((a, b) => a > b ? a : b);
-      const [columns, current] = [
-        await storedColumns(read, index, parent),
-        await storedColumns(read, now, parent),
-      ];
-      if (columns.some((name) => !current.includes(name))) throw redefined(definition.name);
-      const print = fingerprint(columns);
-      const nearest = (where: string): string =>
-        `SELECT * FROM (SELECT ${id}, ${print} FROM ${source} WHERE ${where} LIMIT ${WITNESSES_MAX})`;
-      const witnesses = await read(
-        index,
-        `${nearest(`${id} >= ${highest} ORDER BY 1`)} UNION ALL ${
-          nearest(`${id} < ${highest} ORDER BY 1 DESC`)
-        }`,
-      );
-      const unchanged =
-        `SELECT max(${id}) FROM ${source} WHERE ${id} IN (${witnesses.map(([id]) => id).join()}) ` +
-        `AND ${print} IN (${witnesses.map(([, text]) => `'${text}'`).join()})`;
-      const at = group.columns.indexOf(column);
-      const value = `CAST(u.o${at} AS INTEGER)`;
-      const restored = parents === undefined ? "" : `SELECT k0 FROM ${parents.temporary} WHERE op = 'delete'`;
-      checks.push(new RowSteps(group).check(
-        `u.o${at} NOT NULL AND u.o${at} IS NOT u.n${at} AND ${value} NOT IN (${restored}) ` +
-          `AND coalesce(${value} > (${unchanged}), true) AND ${value} IN (SELECT ${id} FROM ${source})`,
-        `rows of ${table} refer to IDs in ${definition.name} that may now belong to other rows`,
-      ));
-    }
-  }
-  return checks;
+export interface ParentSearch {
+  readonly read: ReadAt;
+  readonly index: number;
+  readonly examination: Examination;
+  /** All rows that the undo restores. */
+  readonly groups: readonly ChangedRows[];
 }
 
-/** Returns an expression that identifies a row by the beginnings of its values. */
-function fingerprint(columns: readonly string[]): string {
-  return `hex(${columns.map((name) => `substr(quote(${quoteName(name)}), 1, 100)`).join(" || ")})`;
+/**
+ * Requires that each restored reference has the parent that it had before the entry. That parent must either be
+ * restored too, or never have been deleted.
+ * @param temporary the name for a table that maps each foreign key value (`vN`) to its parent's primary key (`kN`)
+ */
+export async function parentSteps(
+  { read, index, examination, groups }: ParentSearch,
+  child: RowSteps,
+  { table, columns, parent, parentColumns }: Reference,
+  temporary: string,
+): Promise<Phases & { readonly conflicts: readonly Conflict[] }> {
+  const values = [...child.rows.restoredReferences.get(columns)!];
+  const shape = values.length === 0 ? undefined : await readShape(read, index, parent);
+  const referenced = parentColumns ?? shape?.keys;
+  if (shape === undefined || shape.stored.length === 0 || referenced?.length !== columns.length) {
+    return { before: [], conflicts: [], after: [] };
+  }
+  const source = `main.${quoteName(parent)} p`;
+  const inParent = (names: readonly string[]): string[] => names.map((name) => `p.${quoteName(name)}`);
+  // As in a foreign key, the parent's affinity and collation apply.
+  const isParentOf = (operands: readonly string[]): string =>
+    inParent(referenced).map((column, at) => `${column} = +${operands[at]}`).join(" AND ");
+  const given = columns.map((_, at) => `v.column${at + 1}`);
+  const found: (readonly [value: string, key: string])[] = [];
+  for (const list of valueLists(values.map((value, at) => `${value},${at}`))) {
+    const sql = `SELECT v.column${columns.length + 1}, ${quotedList(inParent(shape.keys))} ` +
+      `FROM (${list}) v CROSS JOIN ${source} ON ${isParentOf(given)}`;
+    for (const [at, key] of await read(index - 1, sql)) found.push([values[Number(at)]!, String(key)]);
+  }
+  const watched = await examination.watchParents(shape, [...new Set(found.map(([, key]) => key))]);
+  const [valueNames, keyNames] = [numbered("v", columns), numbered("k", shape.keys)];
+  const [restored, keys] = [columns.map((name) => child.old(name)), numbered("m.k", shape.keys)];
+  const hasMapping = (condition: string): string =>
+    `EXISTS (SELECT 1 FROM ${temporary} m WHERE ${
+      pairsEqual(numbered("m.v", columns), restored)
+    } AND ${condition})`;
+  const isRestored = groups.filter((each) =>
+    isSameName(each.table, parent) && isSameName(each.keys[0]!, shape.keys[0]!)
+  )
+    .map((each) =>
+      `EXISTS (SELECT 1 FROM ${each.temporary} r WHERE r.op = 'delete' AND ${
+        pairsEqual(numbered("r.k", each.keys), keys)
+      })`
+    );
+  const isAffected = `${child.restores(columns)} AND ${
+    restored.map((value) => `${value} NOT NULL`).join(" AND ")
+  }`;
+  const isLost = `${isAffected} AND NOT ${
+    hasMapping(`(${[watched.isIntact(keys), ...isRestored].join(" OR ")})`)
+  }`;
+  const hasParent = `EXISTS (SELECT 1 FROM ${source} WHERE ${isParentOf(restored)})`;
+  const problem = `rows of ${table} refer to keys in ${parent} that now belong to other rows`;
+  // A referenced column that is not the primary key can pass to another row through updates alone.
+  const isSameParent = `EXISTS (SELECT 1 FROM ${source}, ${child.table} t WHERE ${child.sameKey} AND ` +
+    `${inParent(shape.keys).map((column, at) => `${column} = ${keys[at]}`).join(" AND ")} AND ` +
+    `${isParentOf(columns.map((name) => `t.${quoteName(name)}`))})`;
+  const rows = insertions(temporary, found.map((pair) => pair.join()));
+  return {
+    before: temporaryTable(temporary, [...valueNames, ...keyNames], valueNames, rows),
+    conflicts: [
+      child.conflict(`${isLost} AND ${hasParent}`, problem),
+      child.conflict(`${isLost} AND NOT ${hasParent}`, `${MISSING_PARENTS} of ${parent}`),
+    ],
+    after: [
+      child.check(
+        `${isAffected} AND ${hasMapping(`${watched.isIntact(keys)} AND NOT ${isSameParent}`)}`,
+        problem,
+      ),
+    ],
+  };
 }

@@ -1,7 +1,7 @@
 /** The reason why an entry cannot be undone exactly. Nothing was changed. */
 export class UndoRefused extends Error {
   override name = "UndoRefused";
-  /** The options that would each lift this refusal. The caller describes them in its own terms. */
+  /** The options that would each lift this refusal. Another one may follow, so only `findNextSteps` suggests them. */
   readonly remedies: readonly Remedy[];
 
   constructor(reason: string, remedies: readonly Remedy[] = []) {
@@ -11,7 +11,7 @@ export class UndoRefused extends Error {
 }
 
 export type Remedy =
-  | { readonly option: "wholeEntry" | "keepEdited" | "rollback" }
+  | { readonly option: "wholeEntry" | "keepEdited" | "skipConflicts" | "rollback" }
   | { readonly option: "leave" | "restore"; readonly table: string };
 
 /** The remedy for a change that no option can undo. */

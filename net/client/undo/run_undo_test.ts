@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { atFirstCommit, manualRuntime } from "../../../tests/support/client_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
-import { SHOP, STAMP, stateOf, undo, withHistory } from "../../../tests/support/undo_scene.ts";
+import { SEARCH, SHOP, STAMP, stateOf, undo, withHistory } from "../../../tests/support/undo_scene.ts";
 import { fetchFrom } from "../../embedded/app_fetch.ts";
 import { HranaHttp } from "../../protocols/hrana/http.ts";
 import { HranaService } from "../../protocols/hrana/service.ts";
@@ -9,9 +9,10 @@ import { createApp } from "../../server/http/app.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { Client } from "../client.ts";
 import { sendAlone } from "../scripts/script_requests.ts";
-import { planUndo } from "./plan_undo.ts";
+import { UndoPlanner } from "./plan_undo.ts";
 import { describeChange, findChanges } from "./recent_changes.ts";
 import { runUndo } from "./run_undo.ts";
+import { scriptOf } from "./steps.ts";
 
 const GONE = "DELETE FROM customer WHERE id = 1";
 const CLOSE = "UPDATE ticket SET state = 'closed'";
@@ -42,20 +43,77 @@ Deno.test("runUndo() refuses after a conflicting write that followed the plan", 
       [CLOSE, "DELETE FROM ticket WHERE id = 2", /ticket \(id = 2\)/],
       [GONE, "INSERT INTO customer VALUES (1, 'a')", /customer \(id = 1\)/],
       [GONE, "ALTER TABLE ticket ADD due", /schema changed/],
-      ["DELETE FROM ticket WHERE id = 3", "REPLACE INTO customer VALUES (3, 'other')", /ticket \(id = 3\)/],
+      [
+        "DELETE FROM ticket WHERE id = 3",
+        "DELETE FROM customer WHERE id = 3;INSERT INTO customer VALUES (3, 'other')",
+        /other rows: ticket \(id = 3\)/,
+      ],
+      [
+        CLOSE,
+        "DELETE FROM ticket WHERE id = 4;INSERT INTO ticket VALUES (4, 2, 'rug', 'closed', 0)",
+        /other rows: ticket \(id = 4\)/,
+      ],
     ] as const;
     for (const [at, [mistake, write, refusal]] of cases.entries()) {
       const db = client.database(`db${at}`);
       await db.batch(SHOP);
-      const plan = await planUndo(db, (await db.execute(mistake)).index);
-      await db.execute(write);
+      const plan = await new UndoPlanner(db, (await db.execute(mistake)).index).plan();
+      for (const sql of write.split(";")) await db.execute(sql);
       const before = await stateOf(db);
       await rejects(runUndo(db, plan, false), refusal);
       deepEqual(await stateOf(db), before);
     }
   }));
 
-Deno.test("an undo restores hidden rowids once they are free, and binds values that exceed a statement", () =>
+Deno.test("an undo succeeds while its rows and their parents keep being updated, but its script does not", () =>
+  withHistory(1, async ({ db }) => {
+    await db.batch(SHOP);
+    const { index } = await db.batch([CLOSE, "DELETE FROM ticket WHERE id = 1"]);
+    const plan = await new UndoPlanner(db, index).plan();
+    const write = () =>
+      db.batch(["UPDATE ticket SET stamp = stamp + 1", "UPDATE customer SET name = name || '!'"]);
+    await write();
+    const script = [...scriptOf(plan.steps())].slice(1, -1).flatMap((part) => part.split(";\n").slice(0, -1));
+    await rejects(db.batch(script), /changed while the undo was being prepared/);
+    let [isDone, count] = [false, 1];
+    const writing = (async () => {
+      for (; !isDone; count++) await write();
+    })();
+    await runUndo(db, plan, false).finally(() => isDone = true);
+    await writing;
+    ok(count > 2);
+    deepEqual((await db.query("SELECT state, stamp FROM ticket WHERE id = 2")).rows, [{
+      state: "open",
+      stamp: count,
+    }]);
+  }));
+
+Deno.test("the list has every schema change first, with its objects", () =>
+  withHistory(1, async ({ db }) => {
+    const { index } = await db.batch([...SHOP, ...SEARCH, ...STAMP, "CREATE TABLE note (x)"]);
+    const statements = [
+      CLOSE,
+      "DROP TABLE note",
+      "DROP TRIGGER st",
+      GONE,
+      "DROP TABLE search",
+      "ALTER TABLE customer ADD born",
+    ];
+    for (const sql of statements) await db.execute(sql);
+    const list = async (tables?: string[]): Promise<string[]> =>
+      (await findChanges(db, { firstIndex: index + 1, tables })).changes.map(describeChange);
+    deepEqual(await list(), [
+      "altered table customer",
+      "dropped virtual table search",
+      "dropped trigger st",
+      "dropped table note",
+      "ticket ~4",
+      "customer -1, ticket -2",
+    ]);
+    deepEqual(await list(["note"]), ["dropped table note"]);
+  }));
+
+Deno.test("an undo restores the hidden rowids that are free, and binds values that exceed a statement", () =>
   withHistory(1, async ({ db }) => {
     await db.batch([
       "CREATE TABLE t (k TEXT PRIMARY KEY, v)",
@@ -63,11 +121,9 @@ Deno.test("an undo restores hidden rowids once they are free, and binds values t
     ]);
     const { index } = await db.execute("DELETE FROM t WHERE k IN ('b', 'd', 'e')");
     await db.execute("INSERT INTO t VALUES ('f', 6)");
-    await rejects(undo(db, index), /t \(k = 'd', rowid = 4\)$/);
-    await db.execute("UPDATE t SET rowid = 6 WHERE k = 'f'");
-    await undo(db, index);
+    deepEqual((await undo(db, index)).renumbered, ["t (k = 'd')"]);
     const { rows } = await db.query("SELECT rowid || k || length(v) FROM t", [], { rows: "arrays" });
-    equal(rows.join(), "1a1,2b2200000,3c1,4d1,5e1,6f1");
+    equal(rows.join(), "1a1,2b2200000,3c1,4f1,5e1,6d1");
   }));
 
 Deno.test("an undo restores an AUTOINCREMENT counter that the entry reset, and never lowers one", () =>
@@ -151,7 +207,7 @@ Deno.test("an undo needs the permissions of its reads and writes", () =>
     const before = await stateOf(db);
     await rejects(undo(await withRight("schema"), gone.index), /requires an older token or an admin token/);
     await rejects(findChanges(await withRight("schema", "other"), {}), { code: "forbidden" });
-    await planUndo(reader, gone.index);
+    await new UndoPlanner(reader, gone.index).plan();
     await rejects(undo(reader, gone.index), { code: "read_only" });
     await rejects(undo(writer, closed.index), { code: "forbidden" });
     deepEqual(await stateOf(db), before);

@@ -1,7 +1,7 @@
 /** Reads the parts of a schema that an undo depends on. */
-import { tokensOf } from "../../../core/sql_text/sql_tokens.ts";
-import type { Database } from "../database.ts";
-import type { CallOptions, SqlRowArray, SqlValue } from "../values/row_types.ts";
+import { foldCase, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
+import type { SqlRowArray, SqlValue } from "../values/row_types.ts";
+import { isWalraftError } from "../walraft_error.ts";
 
 export interface SchemaObject {
   readonly type: "table" | "virtual" | "view" | "index" | "trigger";
@@ -25,9 +25,9 @@ export interface Schema {
 /** Runs a query on the state at a log index. */
 export type ReadAt = (index: number, sql: string, params?: SqlValue[]) => Promise<readonly SqlRowArray[]>;
 
-export function readerOf(database: Database, options: CallOptions): ReadAt {
-  return async (asOf, sql, params = []) =>
-    (await database.query(sql, params, { ...options, asOf, rows: "arrays" })).rows;
+/** Resolves to undefined if a query is not valid in that state. */
+export function unlessSqlError<T>(result: Promise<T>): Promise<T | undefined> {
+  return result.catch((error) => isWalraftError(error, "sql_error") ? undefined : Promise.reject(error));
 }
 
 export async function readSchema(read: ReadAt, index: number): Promise<Schema> {
@@ -63,10 +63,50 @@ export function firstDifference(
   return missing(one, other) ?? missing(other, one);
 }
 
-/** Returns a table's columns without the generated ones. */
-export async function storedColumns(read: ReadAt, index: number, table: string): Promise<string[]> {
-  const rows = await read(index, "SELECT name FROM pragma_table_xinfo(?, 'main') WHERE hidden = 0", [table]);
-  return rows.map(([name]) => name as string);
+export interface TableShape {
+  readonly table: string;
+  /** The columns that can be written. */
+  readonly stored: readonly string[];
+  readonly generated: readonly string[];
+  /** The primary key, or else the hidden rowid. */
+  readonly keys: readonly string[];
+  /** The name of the rowid, if the table has one that is not a column. */
+  readonly hiddenRowid: string | undefined;
+}
+
+export const ROWID_NAMES: readonly string[] = ["rowid", "_rowid_", "oid"];
+
+/** A missing table has no columns. */
+export async function readShape(read: ReadAt, index: number, table: string): Promise<TableShape> {
+  const rows = await read(
+    index,
+    `SELECT name, hidden, pk, (SELECT wr FROM pragma_table_list(?1) WHERE schema = 'main'),
+       EXISTS (SELECT 1 FROM pragma_index_list(?1, 'main') WHERE origin = 'pk')
+     FROM pragma_table_xinfo(?1, 'main')`,
+    [table],
+  );
+  const columns = rows.map(([name, hidden, pk]) => ({
+    name: String(name),
+    hidden: Number(hidden),
+    pk: Number(pk),
+  }));
+  const key = columns.filter(({ pk }) => pk > 0).sort((a, b) => a.pk - b.pk).map(({ name }) => name);
+  const [isWithoutRowid, hasKeyIndex] = (rows[0] ?? []).slice(3).map((flag) => Number(flag) === 1);
+  const hiddenRowid = isWithoutRowid || (key.length > 0 && !hasKeyIndex)
+    ? undefined
+    : ROWID_NAMES.find((alias) => !columns.some(({ name }) => foldCase(name) === alias));
+  return {
+    table,
+    stored: columns.filter(({ hidden }) => hidden === 0).map(({ name }) => name),
+    generated: columns.filter(({ hidden }) => hidden > 1).map(({ name }) => name),
+    keys: key.length > 0 || hiddenRowid === undefined ? key : [hiddenRowid],
+    hiddenRowid,
+  };
+}
+
+/** Whether SQLite takes two names for the same one. */
+export function isSameName(one: string, other: string): boolean {
+  return foldCase(one) === foldCase(other);
 }
 
 /** @param keyword in lowercase */

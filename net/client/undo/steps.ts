@@ -1,10 +1,9 @@
 /** The steps of an undo's transaction. They can be run or printed. */
-import { sqlLiteral } from "../../common/value_text.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { SqlStatement } from "../values/row_types.ts";
 import type { Remedy } from "./refusal.ts";
 
-export type Step = Write | Check;
+export type Step = Write | Check | Report | Loop;
 
 export interface Write {
   readonly sql: string;
@@ -23,27 +22,52 @@ export interface Check {
   readonly rows: string;
   readonly problem: string;
   readonly remedies?: readonly Remedy[];
-  /** If set, the rows are reported as skipped in this table, and the undo continues. */
-  readonly skipsIn?: string;
+  /** Whether a failure only means that the later entries must be examined further. */
+  readonly isRace?: boolean;
 }
 
-/** Returns an expression for text such as `ticket (id = 7)`. */
-export function rowLabel(table: string, columns: readonly string[], values: readonly string[]): string {
-  const parts = columns.map((name, at) =>
-    `${sqlLiteral(`${name} = `)} || substr(quote(${values[at]}), 1, 100)`
-  );
-  return `${sqlLiteral(`${table} (`)} || ${parts.join(" || ', ' || ")} || ')'`;
+/** A query that describes the rows that the undo does not restore exactly. */
+export interface Report {
+  readonly rows: string;
+  readonly report: "kept" | "skipped" | "renumbered";
 }
+
+/** Steps that run again as long as one of their reports finds a row. */
+export interface Loop {
+  readonly repeat: readonly Step[];
+}
+
+/** Steps that run before and after the undo's changes. */
+export interface Phases {
+  readonly before: readonly Step[];
+  readonly after: readonly Step[];
+}
+
+/** Rows that cannot be restored, but that the user can choose to leave out. */
+export interface Conflict {
+  /** A query with the columns `label` and `id`, which is the rowid in the group's temporary table. */
+  readonly rows: string;
+  readonly problem: string;
+}
+
+/** A script cannot loop. If this many passes are too few, a later check fails. */
+const PRINTED_PASSES = 3;
 
 /** Yields a script that has the same effect as the steps. A failed check violates a constraint with its name. */
 export function* scriptOf(steps: readonly Step[]): Generator<string> {
   yield "PRAGMA foreign_keys = OFF;\nBEGIN;\n";
-  for (const step of steps) {
-    if ("sql" in step) yield `${step.sql};\n`;
-    else if (step.skipsIn === undefined) {
-      yield `CREATE TEMP TABLE undo_check (n CONSTRAINT ${quoteName(step.problem)} CHECK (n = 0));\n` +
-        `INSERT INTO temp.undo_check SELECT count(*) FROM (${step.rows});\nDROP TABLE temp.undo_check;\n`;
-    }
-  }
+  for (const step of steps) yield* statementsOf(step);
   yield "COMMIT;\nPRAGMA foreign_keys = ON;\n";
+}
+
+function* statementsOf(step: Step): Generator<string> {
+  if ("sql" in step) yield `${step.sql};\n`;
+  else if ("repeat" in step) {
+    for (let pass = 0; pass < PRINTED_PASSES; pass++) {
+      for (const each of step.repeat) yield* statementsOf(each);
+    }
+  } else if ("problem" in step) {
+    yield `CREATE TEMP TABLE undo_check (n CONSTRAINT ${quoteName(step.problem)} CHECK (n = 0));\n` +
+      `INSERT INTO temp.undo_check SELECT count(*) FROM (${step.rows});\nDROP TABLE temp.undo_check;\n`;
+  }
 }

@@ -1,26 +1,31 @@
 /**
- * Decides which triggers fire during an undo. A trigger fires if it maintains virtual tables or tables that the user
- * left to it. It is suspended if the undo itself restores everything that it writes.
+ * Decides which of a trigger's statements run during an undo. A statement runs if it maintains a virtual table, or a
+ * table that the user left to it. It is suspended if the undo itself restores what it writes.
  */
-import { eventOf } from "../../../core/sql_text/mysql_triggers.ts";
-import { foldCase, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
-import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import type { TableCounts } from "./log_entries.ts";
-import { ROLLBACK, UndoRefused } from "./refusal.ts";
-import type { Schema, SchemaObject } from "./schema.ts";
-import type { Step } from "./steps.ts";
+import { UndoRefused } from "./refusal.ts";
+import type { SchemaObject } from "./schema.ts";
+import type { Phases, Write } from "./steps.ts";
+import { type Trigger, triggersIn } from "./trigger_text.ts";
 
 /** The names are in lowercase. */
 export interface TriggerChoices {
   readonly leave: ReadonlySet<string>;
   readonly restore: ReadonlySet<string>;
+  readonly isSelected: (table: string) => boolean;
 }
 
 export interface TriggerPlan {
-  readonly suspended: ReadonlySet<SchemaObject>;
-  /** The lowercase names of the tables that the other triggers write. */
+  /** The schema's triggers, in order of creation. */
+  readonly all: readonly Trigger[];
+  /** The triggers with suspended statements, and the definition of the rest, if any of it writes. */
+  readonly reduced: ReadonlyMap<Trigger, string | undefined>;
+  /** The lowercase names of the tables that triggers write during the undo. */
   readonly maintained: ReadonlySet<string>;
+  /** The lowercase names of the tables that the suspended statements would write for other tables. */
+  readonly derived: ReadonlySet<string>;
 }
 
 /** @throws UndoRefused */
@@ -29,72 +34,83 @@ export function planTriggers(
   changes: readonly TableCounts[],
   choices: TriggerChoices,
 ): TriggerPlan {
+  const all = triggersIn(objects);
   const virtual = new Set(objects.filter(({ type }) => type === "virtual").map(({ name }) => foldCase(name)));
   const isMaintained = (table: string): boolean => virtual.has(table) || choices.leave.has(table);
-  const triggersOf = (table: string): SchemaObject[] =>
-    objects.filter((each) => each.type === "trigger" && foldCase(each.table) === table);
-  const [suspended, maintained] = [new Set<SchemaObject>(), new Set<string>()];
-  for (const { table, inserted, updated, deleted } of changes) {
-    const written = { INSERT: new Set<string>(), UPDATE: new Set<string>(), DELETE: new Set<string>() };
-    for (const trigger of triggersOf(foldCase(table))) {
-      const event = eventOf(trigger.sql) as keyof typeof written;
-      if ((event === "UPDATE" ? updated : inserted + deleted) === 0) continue;
-      const targets = targetsOf(trigger);
-      // The loop also visits the targets that it adds.
-      for (const target of targets) {
-        if (choices.leave.has(target)) triggersOf(target).forEach((next) => targetsOf(next, targets));
+  const [reduced, maintained, derived] = [
+    new Map<Trigger, string | undefined>(),
+    new Set<string>(),
+    new Set<string>(),
+  ];
+  const fired = new Set(
+    all.filter(({ table, event }) =>
+      changes.some(({ table: name, inserted, updated, deleted }) =>
+        foldCase(name) === table && (event === "UPDATE" ? updated : inserted + deleted) > 0
+      )
+    ),
+  );
+  // The loop also visits the triggers that it adds.
+  for (const trigger of fired) {
+    const running = trigger.statements.filter(({ targets }) => targets.every(isMaintained));
+    for (const target of trigger.statements.flatMap(({ targets }) => targets)) {
+      if (isMaintained(target)) {
+        maintained.add(target);
+        for (const next of all) if (next.table === target) fired.add(next);
+      } else if (target !== trigger.table) {
+        derived.add(target);
+        if (choices.restore.has(target)) continue;
+        if (!choices.isSelected(target) || isGrownLog(all, changes, target)) {
+          throw needsChoice(trigger, target);
+        }
       }
-      const restored = [...targets].filter((target) => !isMaintained(target));
-      const open = restored.find((target) => target !== foldCase(table) && !choices.restore.has(target));
-      if (open !== undefined) throw needsChoice(trigger, open);
-      if (restored.length === targets.size) {
-        if (targets.size > 0) suspended.add(trigger);
-      } else if (restored.length > 0) {
-        throw writesBoth(trigger, [...targets].find(isMaintained)!, restored[0]!);
-      } else for (const target of targets) [maintained, written[event]].forEach((set) => set.add(target));
     }
-    const oneWay = [...written.INSERT, ...written.DELETE].find((target) =>
-      !choices.leave.has(target) && written.INSERT.has(target) !== written.DELETE.has(target)
+    if (running.length === trigger.statements.length) continue;
+    const rest = `${trigger.head} ${running.map(({ sql }) => `${sql}; `).join("")}END`;
+    reduced.set(trigger, running.some(({ targets }) => targets.length > 0) ? rest : undefined);
+  }
+  for (const { table, inserted, deleted } of changes) {
+    if (inserted + deleted === 0) continue;
+    const writes = (event: string, target: string): boolean =>
+      all.some((each) =>
+        each.table === foldCase(table) && each.event === event &&
+        each.statements.some(({ targets }) => targets.includes(target))
+      );
+    const oneWay = [...virtual].find((target) =>
+      !choices.leave.has(target) && writes("INSERT", target) !== writes("DELETE", target)
     );
     if (oneWay === undefined) continue;
     const reason =
       `the triggers of ${table} update the virtual table ${oneWay} for inserts or deletes, but not both`;
     throw new UndoRefused(reason, [{ option: "leave", table: oneWay }]);
   }
-  return { suspended, maintained };
+  return { all, reduced, maintained, derived };
 }
 
-/** Adds the lowercase names of the tables and views that a trigger writes. */
-function targetsOf({ sql }: SchemaObject, targets = new Set<string>()): Set<string> {
-  // The event precedes ON, and would look like a statement.
-  const on = [...tokensOf(sql)].find(({ text }) => text.toLowerCase() === "on")!;
-  for (const { action, name } of tableUsesOf(sql.slice(on.start))) if (action !== "read") targets.add(name);
-  return targets;
+/** Whether the entry added rows to a table that triggers only append to. The user may want to keep such a record. */
+function isGrownLog(triggers: readonly Trigger[], changes: readonly TableCounts[], table: string): boolean {
+  const actions = triggers.flatMap(({ statements }) => statements).flatMap(({ uses }) => uses)
+    .filter(({ name, action }) => name === table && action !== "read");
+  return actions.every(({ action }) => action === "insert") &&
+    changes.some((each) => foldCase(each.table) === table && each.inserted > 0);
 }
 
-function needsChoice({ name, table }: SchemaObject, target: string): UndoRefused {
+function needsChoice({ object: { name, table } }: Trigger, target: string): UndoRefused {
   return new UndoRefused(`the trigger ${name} on ${table} writes to ${target}`, [
     { option: "leave", table: target },
     { option: "restore", table: target },
   ]);
 }
 
-function writesBoth({ name }: SchemaObject, maintained: string, restored: string): UndoRefused {
-  const reason = `the trigger ${name} must run to maintain ${maintained}, but would also change ${restored}`;
-  return new UndoRefused(reason, ROLLBACK);
-}
-
 /** Triggers fire in an order that depends on their creation, so all later ones are created again too. */
-export function suspensionSteps(
-  { objects }: Schema,
-  suspended: ReadonlySet<SchemaObject>,
-): { before: Step[]; after: Step[] } {
-  const triggers = objects.filter(({ type }) => type === "trigger");
-  const first = triggers.findIndex((trigger) => suspended.has(trigger));
-  const later = first < 0 ? [] : triggers.slice(first);
-  const drop = ({ name }: SchemaObject): Step => ({ sql: `DROP TRIGGER main.${quoteName(name)}` });
+export function suspensionSteps({ all, reduced }: TriggerPlan): Phases {
+  const first = all.findIndex((trigger) => reduced.has(trigger));
+  const later = first < 0 ? [] : all.slice(first);
+  const drops = later.map(({ object }): Write => ({
+    sql: `DROP TRIGGER IF EXISTS main.${quoteName(object.name)}`,
+  }));
+  const during = later.flatMap((each) => (reduced.has(each) ? reduced.get(each) : each.object.sql) ?? []);
   return {
-    before: [...suspended].map(drop),
-    after: [...later.filter((each) => !suspended.has(each)).map(drop), ...later.map(({ sql }) => ({ sql }))],
+    before: [...drops, ...during.map((sql) => ({ sql }))],
+    after: [...drops, ...later.map(({ object: { sql } }) => ({ sql }))],
   };
 }

@@ -3,7 +3,7 @@ import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import type { EntrySummary, TableCounts } from "./log_entries.ts";
 import { redefined, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { firstDifference, type Schema, type SchemaObject } from "./schema.ts";
-import { planTriggers } from "./triggers.ts";
+import { planTriggers, type TriggerPlan } from "./triggers.ts";
 
 export interface UndoChoices {
   /** Undoes only the rows of these tables. Default: all tables. */
@@ -12,15 +12,17 @@ export interface UndoChoices {
   readonly leave?: readonly string[] | undefined;
   /** Tables whose rows are restored, while the triggers that write to them are suspended. */
   readonly restore?: readonly string[] | undefined;
-  /** Skips the updated rows that were changed again, instead of refusing. */
+  /** Keeps the cells that were changed again, and the deletions of updated rows, instead of refusing. */
   readonly keepEdited?: boolean | undefined;
+  /** Leaves out the rows whose key or parent is no longer available, instead of refusing. */
+  readonly skipConflicts?: boolean | undefined;
   /** Accepts an entry that does not have exactly one transaction. */
   readonly wholeEntry?: boolean | undefined;
 }
 
 export interface Selection {
   readonly tables: readonly TableCounts[];
-  readonly suspended: ReadonlySet<SchemaObject>;
+  readonly triggers: TriggerPlan;
   /** Every table that the undo or its triggers write, in lowercase. */
   readonly written: ReadonlySet<string>;
   /** The selected virtual tables that triggers must restore, in lowercase. */
@@ -57,7 +59,8 @@ export function selectTables(
     const now = current.objects.find((each) => each.type === "table" && each.place === place)?.name ?? name;
     if (now !== name) throw new UndoRefused(`the table ${name} was renamed to ${now} since`, ROLLBACK);
   }
-  const { suspended, maintained } = planTriggers(current.objects, tables, { leave, restore });
+  const triggers = planTriggers(current.objects, tables, { leave, restore, isSelected });
+  const { maintained } = triggers;
   const unreadable = summary.omitted.find((table) =>
     !table.startsWith("sqlite_") && isSelected(foldCase(table)) && !maintained.has(foldCase(table))
   );
@@ -67,5 +70,5 @@ export function selectTables(
     throw new UndoRefused(reason, [{ option: "leave", table: unreadable }, ...ROLLBACK]);
   }
   const virtual = new Set([...maintained].filter(isSelected));
-  return { tables, suspended, written: new Set([...names, ...maintained]), virtual, isSelected };
+  return { tables, triggers, written: new Set([...names, ...maintained]), virtual, isSelected };
 }

@@ -1,0 +1,99 @@
+/**
+ * Checks the values that suspended triggers derive from other values. The undo restores those as they were before the
+ * entry, which is wrong if a later write changed another of their inputs.
+ */
+import { quoteName } from "../../../core/sql_text/quote_name.ts";
+import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
+import type { Counter } from "./counters.ts";
+import { type Remedy, ROLLBACK } from "./refusal.ts";
+import type { RowSteps } from "./row_steps.ts";
+import { joined } from "./sql_parts.ts";
+import type { Check, Phases } from "./steps.ts";
+import {
+  isWord,
+  nameAt,
+  type Trigger,
+  TriggerRows,
+  type TriggerStatement,
+  updateOf,
+} from "./trigger_text.ts";
+import type { TriggerPlan } from "./triggers.ts";
+
+/** @param restored the lowercase names of the tables that the user chose to restore regardless */
+export function derivedValueSteps(
+  { reduced, maintained }: TriggerPlan,
+  groups: readonly RowSteps[],
+  counters: readonly Counter[],
+  restored: readonly string[],
+): Phases {
+  const [before, after]: [Check[], Check[]] = [[], []];
+  for (const trigger of reduced.keys()) {
+    for (const statement of trigger.statements) {
+      const [target] = statement.targets;
+      if (target === undefined || maintained.has(target) || restored.includes(target)) continue;
+      const counted = counters.filter(({ table }) => table === target).map(({ column }) => column);
+      const remedies: readonly Remedy[] = target === trigger.table
+        ? ROLLBACK
+        : [{ option: "leave", table: target }, { option: "restore", table: target }];
+      for (const steps of groups.filter(({ rows }) => foldCase(rows.table) === trigger.table)) {
+        if (counted.length === 0) before.push(...changedInputs(trigger, statement, steps, remedies));
+        after.push(...staleAggregates(trigger, statement, steps, counted, remedies));
+      }
+    }
+  }
+  return { before, after };
+}
+
+/** Rejects a row in which the undo reverts one of a statement's inputs, and a later write changed another. */
+function changedInputs(
+  trigger: Trigger,
+  { tokens, targets }: TriggerStatement,
+  steps: RowSteps,
+  remedies: readonly Remedy[],
+): Check[] {
+  const names = tokens.flatMap((_, at) =>
+    targets[0] === trigger.table || isWord(tokens[at - 1], ".") ? nameAt(tokens, at) : []
+  );
+  const inputs = steps.rows.facts.stored.filter((name) => names.includes(foldCase(name)));
+  if (trigger.event !== "UPDATE" || inputs.length < 2) return [];
+  // A reverted cell that was changed again has its own check.
+  const unedited = inputs.map((name) => `(NOT ${steps.reverts([name])} OR ${steps.isAs("new", [name])})`);
+  const isMixed = steps.exists(`NOT ${steps.isAs("new", inputs)} AND ${joined(unedited, "AND")}`);
+  const problem = `the trigger ${trigger.object.name} derives values from ${inputs.join(", ")}, ` +
+    "of which later writes changed others than the entry did";
+  return [{ ...steps.check(`${steps.reverts(inputs)} AND ${isMixed}`, problem), remedies }];
+}
+
+/** Rejects a result in which a value differs from what the statement's query of the changed table returns. */
+function staleAggregates(
+  trigger: Trigger,
+  statement: TriggerStatement,
+  steps: RowSteps,
+  counted: readonly string[],
+  remedies: readonly Remedy[],
+): Check[] {
+  const update = updateOf(statement);
+  if (update === undefined || update.table === trigger.table) return [];
+  const { temporary, columns } = steps.rows;
+  const side = (name: "old" | "new", ops: string): string =>
+    `SELECT ${columns.map((column) => `${steps[name](column)} AS ${quoteName(column)}`).join(", ")} ` +
+    `FROM ${temporary} u WHERE op IN (${ops})`;
+  const changed = `(${side("old", "'update', 'delete'")} UNION ALL ${side("new", "'update', 'insert'")})`;
+  return update.assignments.flatMap(({ column, value }): Check[] => {
+    const words = value.map((_, at) => nameAt(value, at));
+    const readsTable = words.some((word, at) => word === "from" && words[at + 1] === trigger.table);
+    const isRelative = words.some((word, at) => word === column && !words.slice(0, at).includes("select"));
+    if (!readsTable || isRelative || counted.includes(column)) return [];
+    const rows = new TriggerRows(changed);
+    const [expected, where] = [rows.expression(value), rows.expression(update.where)];
+    const stored = `${quoteName(update.table)}.${quoteName(column)}`;
+    return [{
+      rows: `SELECT DISTINCT quote(${stored}) || ' instead of ' || quote(${expected}) ` +
+        `FROM ${rows.source(true)}, main.${
+          quoteName(update.table)
+        } WHERE ${where} AND ${stored} IS NOT ${expected}`,
+      problem: `${update.table}.${column} would differ from what the trigger ${trigger.object.name} computes`,
+      remedies,
+    }];
+  });
+}

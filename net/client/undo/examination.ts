@@ -34,6 +34,8 @@ export class LaterEntries {
 
 /** Entries arrive while others are examined. After this many rounds, the rest is left to the next call. */
 const ROUNDS_MAX = 5;
+/** This many entries are examined so quickly that another round would not come closer to the present. */
+const FEW_ENTRIES = 50;
 const RACE = "rows changed while the undo was being prepared";
 
 export class Examination {
@@ -96,7 +98,7 @@ export class Examination {
       const writes = await readLaterWrites(history, tablesOf(watched), this.#now, now);
       for (const rows of watched) await rows.advance(writes, now);
       this.#now = now;
-      if (writes.deleted.size + writes.updated.size === 0) return;
+      if (writes.entryCount <= FEW_ENTRIES) return;
     }
   }
 

@@ -8,6 +8,7 @@ import { CONCURRENT_REQUESTS, type History, UnreadableRows } from "./log_entries
 import { ROLLBACK, UndoRefused } from "./refusal.ts";
 
 export interface LaterWrites {
+  readonly entryCount: number;
   /** The results of `rowId`. A row whose key or hidden rowid changed counts as deleted. */
   readonly deleted: ReadonlySet<string>;
   readonly updated: ReadonlySet<string>;
@@ -42,10 +43,15 @@ export async function readLaterWrites(
     );
   const pending: number[] = [];
   for await (const page of history.pages(from + 1, to)) {
-    pending.push(...page.map(({ index }) => index));
+    for (const { index } of page) pending.push(index);
     if (pending.length > LATER_ENTRIES_MAX) throw tooMany("100,000 log entries");
   }
-  const found = { deleted: new Set<string>(), updated: new Set<string>(), unreadable: [] as number[] };
+  const found = {
+    entryCount: pending.length,
+    deleted: new Set<string>(),
+    updated: new Set<string>(),
+    unreadable: [] as number[],
+  };
   let rowCount = 0;
   const examine = async (index: number): Promise<void> => {
     for await (const changes of history.changes(index, tables)) {

@@ -75,7 +75,7 @@ Deno.test("after random histories, an undo equals a database without the mistake
       const later: string[] = [];
       let overlaps = false;
       while (later.length < LATER_WRITES) {
-        // A write that would store a value that the mistake stored leaves no trace, and is not repaired.
+        // A write that fails or changes nothing because of the mistake is not repaired.
         const sql = blog.write();
         const effect = await run([sql]);
         if (effect === undefined) continue;

@@ -7,6 +7,7 @@ import { HranaHttp } from "../../protocols/hrana/http.ts";
 import { HranaService } from "../../protocols/hrana/service.ts";
 import { createApp } from "../../server/http/app.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import type { Fetch } from "../calls/runtime.ts";
 import { Client } from "../client.ts";
 import { sendAlone } from "../scripts/script_requests.ts";
 import { UndoPlanner } from "./plan_undo.ts";
@@ -66,7 +67,8 @@ Deno.test("runUndo() refuses after a conflicting write that followed the plan", 
   }));
 
 Deno.test("an undo succeeds while its rows and their parents keep being updated, but its script does not", () =>
-  withHistory(1, async ({ db }) => {
+  withHistory(1, async (fixture) => {
+    const { db, cluster } = fixture;
     await db.batch(SHOP);
     const { index } = await db.batch([CLOSE, "DELETE FROM ticket WHERE id = 1"]);
     const plan = await new UndoPlanner(db, index).plan();
@@ -75,17 +77,39 @@ Deno.test("an undo succeeds while its rows and their parents keep being updated,
     await write();
     const script = [...scriptOf(plan.steps())].slice(1, -1).flatMap((part) => part.split(";\n").slice(0, -1));
     await rejects(db.batch(script), /changed while the undo was being prepared/);
-    let [isDone, count] = [false, 1];
-    const writing = (async () => {
-      for (; !isDone; count++) await write();
-    })();
-    await runUndo(db, plan, false).finally(() => isDone = true);
-    await writing;
-    ok(count > 2);
-    deepEqual((await db.query("SELECT state, stamp FROM ticket WHERE id = 2")).rows, [{
-      state: "open",
-      stamp: count,
-    }]);
+    // Another write commits just before each of the undo's transactions begins.
+    let count = 1;
+    const fetch: Fetch = async (url, init) => {
+      if (String(init.body).includes("BEGIN")) await write().then(() => count++);
+      return await fixture.runtime.fetch(url, init);
+    };
+    const client = new Client("http://127.0.0.1:8001", {}, manualRuntime(cluster.network.clock, fetch));
+    await runUndo(client.database("main"), plan, false);
+    const { rows } = await db.query("SELECT state, stamp FROM ticket WHERE id = 2");
+    deepEqual([count, rows], [3, [{ state: "open", stamp: 3 }]]);
+  }));
+
+Deno.test("an undo and its list use a follower if the leader lacks the history", () =>
+  withHistory(3, async (fixture) => {
+    const { db, cluster } = fixture;
+    await db.batch(SHOP);
+    const expected = await stateOf(db);
+    const { index } = await db.execute(GONE);
+    const fetch: Fetch = (url, init) => {
+      const isPast = /\/(?:history|changes)\?/.test(url) || String(init.body).includes('"as_of"');
+      if (!isPast || !url.includes(`:${8_000 + cluster.leaderId}/`)) return fixture.runtime.fetch(url, init);
+      return Promise.resolve(Response.json({ changes: [], reset: "expired" }));
+    };
+    const urls = [1, 2, 3].map((id) => `http://127.0.0.1:${8_000 + (cluster.leaderId + id + 1) % 3 + 1}`);
+    const main = new Client(urls, { discover: false }, manualRuntime(cluster.network.clock, fetch)).database(
+      "main",
+    );
+    equal(
+      (await findChanges(main, { firstIndex: index })).changes.map(describeChange).join(),
+      "customer -1, ticket -2",
+    );
+    await undo(main, index);
+    deepEqual(await stateOf(db), expected);
   }));
 
 Deno.test("the list has every schema change first, with its objects", () =>

@@ -1,12 +1,15 @@
 import { useState } from "preact/hooks";
+import type { Database } from "../../client/mod.ts";
 import { readPointInTime, toLocalInput } from "../frame/point_in_time.ts";
 import { formatBytes } from "../../common/format_bytes.ts";
 import { formatClock, formatDay } from "../parts/format.ts";
 import { formatSummary, isIdle, isPending, type Summary, type TimelineEntry } from "./change_summary.ts";
+import { GroupedChanges, useIsGrouped } from "./grouped_changes.tsx";
 import { isSamePointInTime, type PointInTime } from "./selected_time.ts";
 import type { SummaryProgress } from "./use_summaries.ts";
 
 interface ChangeListProps {
+  readonly database: Database;
   /** The entries, newest first. */
   readonly entries: readonly TimelineEntry[];
   readonly progress: SummaryProgress;
@@ -22,7 +25,7 @@ interface ChangeListProps {
 
 /** Lists changes, newest first. Entries that did not modify any rows are hidden. */
 export function ChangeList(
-  { entries, progress, pointInTime, isSearching, exists, onChoose, onNewest }: ChangeListProps,
+  { database, entries, progress, pointInTime, isSearching, exists, onChoose, onNewest }: ChangeListProps,
 ) {
   const { summaries, isComparing } = progress;
   const [showsAll, setShowsAll] = useState(false);
@@ -55,17 +58,12 @@ export function ChangeList(
           <section key={day} aria-label={day}>
             <h2>{day === formatDay(new Date()) ? "Today" : day}</h2>
             {ofDay.map((entry) => (
-              <button
+              <Entry
                 key={entry.key}
-                type="button"
-                class={`stop ${entry.change.source}`}
-                title={`${formatBytes(entry.change.bytes)} in the ${entry.change.source}`}
-                aria-pressed={isSelected(entry)}
-                onClick={() => onChoose(entry.change)}
-              >
-                {formatClock(entry.change.time)}
-                <EntryLabel {...{ entry, bytesMax }} summary={summaries.get(entry.key) ?? null} />
-              </button>
+                {...{ database, entry, bytesMax, pointInTime, onChoose }}
+                isSelected={isSelected(entry)}
+                summary={summaries.get(entry.key) ?? null}
+              />
             ))}
           </section>
         ))}
@@ -74,13 +72,38 @@ export function ChangeList(
       <p class="hint">
         {entries.length === 0
           ? "No changes recorded."
-          : "Older changes are grouped; enter a time above to separate them."}
+          : "Older changes are grouped; expand a group, or enter a time above."}
         {entries.some(({ change }) => change.source === "archive") ? " Gray entries are in the archive." : (
           <>
             {" "}Nodes keep history with <code>--retain</code> and <code>--archive</code>.
           </>
         )}
       </p>
+    </>
+  );
+}
+
+interface EntryProps extends EntryLabelProps, Pick<ChangeListProps, "database" | "pointInTime" | "onChoose"> {
+  readonly isSelected: boolean;
+}
+
+function Entry({ database, entry, summary, bytesMax, pointInTime, isSelected, onChoose }: EntryProps) {
+  const { change } = entry;
+  const isGrouped = useIsGrouped(database, entry);
+  return (
+    <>
+      <button
+        type="button"
+        class={`stop ${change.source}`}
+        title={`${formatBytes(change.bytes)} in the ${change.source}`}
+        aria-pressed={isSelected}
+        onClick={() => onChoose(change)}
+      >
+        {formatClock(change.time)}
+        {isGrouped && summary !== null ? <span class="quiet">net effect:</span> : null}
+        <EntryLabel {...{ entry, summary, bytesMax }} />
+      </button>
+      {isGrouped ? <GroupedChanges {...{ database, entry, pointInTime, onChoose }} /> : null}
     </>
   );
 }

@@ -58,7 +58,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
         {history.error === undefined ? null : <p role="alert">{messageOf(history.error)}</p>}
         {!isKnown ? null : (
           <ChangeList
-            {...{ entries, progress, pointInTime, isSearching }}
+            {...{ database, entries, progress, pointInTime, isSearching }}
             exists={info.value !== null}
             onChoose={choose}
             onNewest={isOutdated && !history.isLoading ? () => lookBefore(undefined) : undefined}
@@ -70,7 +70,7 @@ function Timeline(props: ViewProps & { readonly name: string }) {
           {...props}
           {...{ database, pointInTime, isSearching }}
           info={info.value ?? undefined}
-          before={pointInTime && changeBefore(changes, pointInTime)}
+          before={pointInTime && changeBefore(changes, pointInTime, info.value?.historyIndex)}
           onReplaced={() => {
             props.onDatabasesChanged();
             props.onPointInTimeChanged(undefined);

@@ -1,11 +1,17 @@
-import { useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { messageOf } from "../../../core/base/thrown.ts";
 import { dueTimers } from "../../client/jobs/due_timers.ts";
 import type { Database } from "../../client/mod.ts";
-import { planUndo } from "../../client/undo/plan_undo.ts";
-import { describeChange, findChanges, type RecentChange } from "../../client/undo/recent_changes.ts";
-import { type Remedy, UndoRefused } from "../../client/undo/refusal.ts";
-import { describeEffects, runUndo } from "../../client/undo/run_undo.ts";
+import { findNextSteps, type NextSteps, purposeOf, withOptions } from "../../client/undo/next_steps.ts";
+import { UndoPlanner } from "../../client/undo/plan_undo.ts";
+import {
+  changesSchema,
+  describeChange,
+  findChanges,
+  type RecentChange,
+} from "../../client/undo/recent_changes.ts";
+import { UndoRefused } from "../../client/undo/refusal.ts";
+import { describeEffects, describeExceptions, runUndo } from "../../client/undo/run_undo.ts";
 import type { UndoChoices } from "../../client/undo/undo_choices.ts";
 import { ConfirmDialog } from "../parts/dialog.tsx";
 import { formatClock } from "../parts/format.ts";
@@ -29,27 +35,42 @@ export function UndoDialog({ database, firstIndex, lastIndex, onDone, onClose }:
   const found = useLoaded((signal) => findChanges(database, { firstIndex, lastIndex }, { signal }), [
     database,
   ]);
-  const { changes = [], entryCount = 0, examinedCount = 0 } = found.value ?? {};
+  const { changes = [], isComplete = true } = found.value ?? {};
   const [chosen, setChosen] = useState<number>();
   const [choices, setChoices] = useState<UndoChoices>({});
-  const index = chosen ??
-    (changes.length === 1 && examinedCount === entryCount ? changes[0]!.index : undefined);
+  const index = chosen ?? (changes.length === 1 && isComplete ? changes[0]!.index : undefined);
+  const closed = useMemo(() => new AbortController(), []);
+  useEffect(() => () => closed.abort(), []);
+  const planner = useMemo(
+    () => index && new UndoPlanner(database, index, { signal: closed.signal, timeoutMs: TIMEOUT_MS }),
+    [database, index],
+  );
   const rehearsal = useLoaded(async (signal) => {
-    if (index === undefined) return undefined;
-    const options = { signal, timeoutMs: TIMEOUT_MS };
-    const plan = await planUndo(database, index, choices, options);
-    const timers = await dueTimers(database, { signal }).catch(() => []);
-    return { plan, timers, ...await runUndo(database, plan, true, options) };
-  }, [database, index, choices]);
+    if (!planner) return undefined;
+    const rehearse = async (given: UndoChoices) => {
+      const plan = await planner.plan(given);
+      return { plan, ...await runUndo(database, plan, true, { signal, timeoutMs: TIMEOUT_MS }) };
+    };
+    try {
+      const result = await rehearse(choices);
+      return { ready: { ...result, timers: await dueTimers(database, { signal }).catch(() => []) } };
+    } catch (error) {
+      if (!(error instanceof UndoRefused)) throw error;
+      return { error, nextSteps: await findNextSteps(error, choices, rehearse) };
+    }
+  }, [planner, choices]);
   const isLoading = found.isLoading || rehearsal.isLoading;
-  const error = isLoading ? undefined : found.error ?? rehearsal.error;
-  const ready = isLoading || error !== undefined ? undefined : rehearsal.value;
+  const outcome = isLoading || rehearsal.error !== undefined ? undefined : rehearsal.value;
+  const error = isLoading ? undefined : found.error ?? rehearsal.error ?? outcome?.error;
+  const { ready, nextSteps } = outcome ?? {};
   const undo = async () => {
-    const { tables, skipped } = await runUndo(database, ready!.plan, false, { timeoutMs: TIMEOUT_MS });
-    const skips = skipped.length === 0 ? "" : `, except for ${skipped.join(", ")}`;
-    report(tables.length === 0 ? "Nothing was changed" : `Undid the change at index ${index}${skips}`);
+    const result = await runUndo(database, ready!.plan, false, { timeoutMs: TIMEOUT_MS });
+    const exceptions = describeExceptions(result).map(([heading, rows]) => `. ${heading}: ${abridged(rows)}`);
+    const done = result.tables.length === 0 ? "Nothing was changed" : `Undid the change at index ${index}`;
+    report(done + exceptions.join(""));
     onDone();
   };
+  const tables = changes.find((each) => each.index === index)?.tables.map(({ table }) => table) ?? [];
   const choose = (next: number) => {
     setChosen(next);
     setChoices({});
@@ -63,17 +84,17 @@ export function UndoDialog({ database, firstIndex, lastIndex, onDone, onClose }:
       onConfirm={undo}
       onClose={onClose}
     >
-      {changes.length > 1 || examinedCount < entryCount
-        ? <ChangeChoice {...{ changes, index, choose }} />
-        : null}
+      {changes.length > 1 || !isComplete ? <ChangeChoice {...{ changes, index, choose }} /> : null}
+      {tables.length > 1 ? <TableChoice {...{ tables, choices, setChoices }} /> : null}
       {isLoading ? <p class="quiet" role="status">Checking…</p> : null}
       {found.value?.changes.length === 0 ? <p>The history has no row changes to undo at this time.</p> : null}
-      {error === undefined ? null : <Refusal {...{ error, choices, setChoices }} />}
+      {error === undefined ? null : <p role="alert">Cannot undo this change: {messageOf(error)}</p>}
+      {nextSteps === undefined ? null : <Offers {...{ nextSteps, choices, setChoices }} />}
       {ready === undefined ? null : (
         <>
           <p role="status">This will {describeEffects(ready.tables)}. All later changes are kept.</p>
-          {ready.skipped.map((rows) => (
-            <p key={rows} class="warning">These edited rows are skipped: {rows}.</p>
+          {describeExceptions(ready).map(([heading, rows]) => (
+            <p key={heading} class="warning">{heading}: {abridged(rows)}.</p>
           ))}
           {ready.plan.leftAlone.map((part) => (
             <p key={part} class="warning">Its changes to {part} are not undone.</p>
@@ -102,7 +123,7 @@ function ChangeChoice({ changes, index, choose }: ChangeChoiceProps) {
       <select value={index ?? ""} onChange={(event) => choose(Number(event.currentTarget.value))}>
         <option value="" disabled>No change chosen</option>
         {changes.map((change) => (
-          <option key={change.index} value={change.index} disabled={change.changesTables}>
+          <option key={change.index} value={change.index} disabled={changesSchema(change)}>
             {formatClock(change.time)}: {describeChange(change)}
           </option>
         ))}
@@ -111,42 +132,70 @@ function ChangeChoice({ changes, index, choose }: ChangeChoiceProps) {
   );
 }
 
-interface RefusalProps {
-  readonly error: unknown;
+interface TableChoiceProps extends Pick<OffersProps, "choices" | "setChoices"> {
+  readonly tables: readonly string[];
+}
+
+/** Limits the undo to some tables, like `--table`. */
+function TableChoice(
+  { tables, choices: { tables: selected = tables, wholeEntry }, setChoices }: TableChoiceProps,
+) {
+  const toggle = (table: string) => {
+    const next = tables.filter((each) => selected.includes(each) !== (each === table));
+    setChoices({ wholeEntry, tables: next.length === tables.length ? undefined : next });
+  };
+  return (
+    <p>
+      Tables to restore:{tables.map((table) => (
+        <label key={table}>
+          {" "}
+          <input
+            type="checkbox"
+            checked={selected.includes(table)}
+            disabled={selected.length === 1 && selected[0] === table}
+            onChange={() => toggle(table)}
+          />{" "}
+          {table}
+        </label>
+      ))}
+    </p>
+  );
+}
+
+interface OffersProps {
+  readonly nextSteps: NextSteps;
   readonly choices: UndoChoices;
   readonly setChoices: (choices: UndoChoices) => void;
 }
 
-function Refusal({ error, choices, setChoices }: RefusalProps) {
-  const offer = (label: string, more: UndoChoices) => (
-    <p key={label}>
-      <button type="button" onClick={() => setChoices({ ...choices, ...more })}>{label}</button>
-    </p>
-  );
-  const show = (remedy: Remedy) => {
-    switch (remedy.option) {
-      case "wholeEntry":
-        return offer("Include all of its transactions", { wholeEntry: true });
-      case "keepEdited":
-        return offer("Skip the edited rows", { keepEdited: true });
-      case "leave":
-        return offer(`Leave ${remedy.table} to its triggers`, {
-          leave: [...choices.leave ?? [], remedy.table],
-        });
-      case "restore":
-        return offer(`Restore the rows of ${remedy.table}`, {
-          restore: [...choices.restore ?? [], remedy.table],
-        });
-      case "rollback":
-        return (
-          <p key="rollback">To undo it together with all later changes, roll back to an earlier state.</p>
-        );
-    }
-  };
+/** Offers the same options as the command's advice. */
+function Offers(
+  { nextSteps: { alternatives, obstacle, suggestsRollback }, choices, setChoices }: OffersProps,
+) {
   return (
     <>
-      <p role="alert">Cannot undo this change: {messageOf(error)}</p>
-      {error instanceof UndoRefused ? error.remedies.map(show) : null}
+      {alternatives.map((options) => {
+        const label = options.map(purposeOf).join(", and ").replace(/^./, (letter) => letter.toUpperCase());
+        return (
+          <p key={label}>
+            <button type="button" class="offer" onClick={() => setChoices(withOptions(choices, options))}>
+              {label}
+            </button>
+          </p>
+        );
+      })}
+      {obstacle === undefined ? null : <p>No option would help: {obstacle}.</p>}
+      {suggestsRollback
+        ? <p>To undo it together with all later changes, roll back to an earlier state.</p>
+        : null}
     </>
   );
+}
+
+/** The number of rows that fit in a paragraph of the dialog. */
+const NAMED_MAX = 20;
+
+function abridged(rows: readonly string[]): string {
+  return rows.slice(0, NAMED_MAX).join("; ") +
+    (rows.length > NAMED_MAX ? "; and more, which walraft undo lists" : "");
 }

@@ -1,5 +1,5 @@
 import type { Database } from "../../client/mod.ts";
-import { readEntries, readSummary } from "../../client/undo/log_entries.ts";
+import { History } from "../../client/undo/log_entries.ts";
 import { useLoaded } from "../parts/use_loaded.ts";
 
 /** Each examined log entry costs a request. The undo dialog examines larger groups. */
@@ -17,10 +17,10 @@ export function useUndoable(
 ): boolean | undefined {
   const { value, error, isLoading } = useLoaded(async (signal) => {
     if (lastIndex === undefined) return undefined;
-    const newest = await readEntries(database, lastIndex, EXAMINED_MAX + 1, { signal });
-    const entries = newest.filter(({ index }) => index >= firstIndex);
+    const history = new History(database, { signal });
+    const entries = await history.entries(firstIndex, lastIndex, EXAMINED_MAX + 1);
     if (entries.length > EXAMINED_MAX) return true;
-    const summaries = await Promise.all(entries.map(({ index }) => readSummary(database, index, { signal })));
+    const summaries = await Promise.all(entries.map(({ index }) => history.summary(index)));
     const hasRows = summaries.some((summary) =>
       summary === undefined || summary.tables.length > 0 ||
       summary.omitted.some((table) => !table.startsWith("sqlite_"))

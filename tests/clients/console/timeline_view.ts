@@ -218,11 +218,11 @@ Deno.test({
     await page.see("The timeline groups several changes here");
     doesNotMatch(await page.text(), /This will/);
     await page.page.select("dialog select", String(index));
-    await page.see("rows of note were changed or deleted since: note (rowid = 2)");
-    await page.click("Skip the edited rows", "dialog");
+    await page.see("changed again: id of note (rowid = 2)");
+    await page.click("Keep the cells that changed again", "dialog");
     await page.see("This will revert 1 row of note.");
     await page.click("Undo change", "dialog");
-    await page.see("except for note (rowid = 2)");
+    await page.see("These later changes are kept: id of note (rowid = 2)");
     equal((await board.first("SELECT group_concat(id) AS ids FROM note"))?.ids, "1,9,3");
 
     /** Makes a change that has its own timeline entry, selects it, and returns its route. */
@@ -248,6 +248,34 @@ Deno.test({
     await select("DROP TABLE task");
     await page.see("A schema change cannot be undone alone");
     doesNotMatch(await page.text(), /Undo this change/);
+
+    // The timeline combines these writes, which all fall into the same second or two.
+    const staff = client.database("staff");
+    await staff.batch([
+      "CREATE TABLE people (id INTEGER PRIMARY KEY, name)",
+      "CREATE TABLE seat (name)",
+      "INSERT INTO people (name) VALUES ('a'), ('b'), ('c')",
+      "INSERT INTO seat VALUES ('a')",
+    ]);
+    await staff.batch(["DELETE FROM people", "DELETE FROM seat"]);
+    await staff.execute("INSERT INTO people (name) VALUES ('d')");
+    await staff.execute("INSERT INTO seat VALUES ('d')");
+    await change(staff, "CREATE TABLE later (x)");
+    await visit(page, "timeline/staff");
+    await page.see("Show grouped changes");
+    await page.page.$$eval(".group > button", (buttons) => buttons.forEach((each) => each.click()));
+    await page.click("people -3, seat -1");
+    await page.see(/rows of people\s+3 removed/);
+    await page.click("Undo this change…");
+    await page.see("people (id = 1) is blocked by people (id = 1, name = 'd')");
+    await page.click("Leave out the conflicting rows", "dialog");
+    await page.see(/restore 2 rows of people and restore 1 row of seat[^]*new rowid.*seat \(rowid = 1\)/);
+    await page.click("seat", "dialog");
+    await page.click("Leave out the conflicting rows", "dialog");
+    await page.see("This will restore 2 rows of people. ");
+    await page.click("Undo change", "dialog");
+    await page.see("Undid the change at index");
+    equal((await staff.first("SELECT group_concat(name) AS names FROM people"))?.names, "d,b,c");
     deepEqual(page.faults, []);
   },
 });

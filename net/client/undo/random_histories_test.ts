@@ -89,6 +89,6 @@ Deno.test("after random histories, an undo equals a database without the mistake
       deepEqual(await stateOf(db), refusal === undefined ? await stateOf(control) : before);
       outcomes[refusal !== undefined ? "refused" : overlaps ? "overlapping" : "independent"]++;
     }
-    console.log(outcomes);
+    if (Deno.env.has("UNDO_SEEDS")) console.log(outcomes);
     ok(outcomes.independent >= SEEDS / 4 && outcomes.refused > 0, JSON.stringify(outcomes));
   }));

@@ -26,7 +26,7 @@ export function derivedValueSteps(
   counters: readonly Counter[],
   restored: readonly string[],
 ): Phases {
-  const [before, after]: [Check[], Check[]] = [[], []];
+  const [before, after]: [Check[][], Check[][]] = [[], []];
   for (const trigger of reduced.keys()) {
     for (const statement of trigger.statements) {
       const [target] = statement.targets;
@@ -36,12 +36,12 @@ export function derivedValueSteps(
         ? ROLLBACK
         : [{ option: "leave", table: target }, { option: "restore", table: target }];
       for (const steps of groups.filter(({ rows }) => foldCase(rows.table) === trigger.table)) {
-        if (counted.length === 0) before.push(...changedInputs(trigger, statement, steps, remedies));
-        after.push(...staleAggregates(trigger, statement, steps, counted, remedies));
+        if (counted.length === 0) before.push(changedInputs(trigger, statement, steps, remedies));
+        after.push(staleAggregates(trigger, statement, steps, counted, remedies));
       }
     }
   }
-  return { before, after };
+  return { before: before.flat(), after: after.flat() };
 }
 
 /** Rejects a row in which the undo reverts one of a statement's inputs, and a later write changed another. */

@@ -7,9 +7,9 @@ import { ChangedRows } from "./changed_rows.ts";
 import { type Counter, findCounters } from "./counters.ts";
 import { derivedValueSteps } from "./derived_values.ts";
 import { Examination, LaterEntries } from "./examination.ts";
-import { renumberingSteps } from "./hidden_rowids.ts";
+import { renumberingSteps, type RowidSearch } from "./hidden_rowids.ts";
 import { History, type LogEntry, notInHistory, type TableCounts } from "./log_entries.ts";
-import { orphanSteps, parentSteps, readReferences, type Reference } from "./references.ts";
+import { orphanSteps, type ParentSearch, parentSteps, readReferences, type Reference } from "./references.ts";
 import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
 import { firstDifference, hasKeyword, readSchema, readShape, type Schema } from "./schema.ts";
@@ -32,6 +32,8 @@ export interface UndoPlan {
   /** A query that runs after the steps, and returns the `TableCounts` of the restored rows. */
   readonly tally: string;
 }
+
+type Conflicts = ReadonlyMap<RowSteps, readonly Conflict[]>;
 
 /** The plan is held in memory. A larger one would also block writes for longer than a transaction may. */
 const SQL_LENGTH_MAX = 256 * 1024 * 1024;
@@ -66,7 +68,7 @@ export class UndoPlanner {
     const references = await readReferences(read, index);
     const readGroups = groupReader(history, { index, now }, current, references);
     const groups: ChangedRows[] = [];
-    for (const { table } of tables) groups.push(...await readGroups(table));
+    for (const { table } of tables) for (const group of await readGroups(table)) groups.push(group);
     if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
     const rows = groups.map((group) => new RowSteps(group));
     const allTriggers = triggersIn(current.objects);
@@ -80,25 +82,15 @@ export class UndoPlanner {
     );
 
     const examination = new Examination(this.#later, index, now);
-    const reused = new Map<RowSteps, readonly Conflict[]>();
-    const conflicts = new Map(rows.map((each) => [each, keyConflicts(each)]));
-    const parents: Phases[] = [];
-    for (const each of rows) {
-      reused.set(each, await examination.watchUpdated(each));
-      for (const reference of references.filter(({ table }) => table === each.rows.table)) {
-        const temporary = `temp.undo_parents_${parents.length}`;
-        const found = await parentSteps({ read, index, examination, groups }, each, reference, temporary);
-        conflicts.get(each)!.push(...found.conflicts);
-        parents.push(found);
-      }
-    }
-    await examination.finish();
-
-    const insertions: Step[] = [];
-    for (const each of rows) {
-      const search = { read, index, objects: current.objects, triggers: allTriggers };
-      insertions.push(...await renumberingSteps(search, each), ...each.insertDeleted());
-    }
+    const { reused, conflicts, parents } = await findConflicts(
+      { read, index, examination, groups },
+      rows,
+      references,
+    );
+    const insertions = await insertionSteps(
+      { read, index, objects: current.objects, triggers: allTriggers },
+      rows,
+    );
     const orphans = orphanSteps(await readReferences(read, now), written);
     const derived = derivedValueSteps(triggers, rows, counters, choices.restore?.map(foldCase) ?? []);
     const suspension = suspensionSteps(triggers);
@@ -108,14 +100,7 @@ export class UndoPlanner {
       triggers.derived.has(foldCase(table)) ? [{ option: "leave", table }] : [];
     const foldsUnicode = groups.some(({ facts }) => facts.uniqueKeys.some((key) => key.foldsUnicode));
     const skips = choices.skipConflicts === true;
-    const preparation: Step[] = [
-      ...groups.flatMap((group) => group.finish()),
-      {
-        rows: `SELECT '' FROM pragma_schema_version WHERE schema_version <> ${current.version}`,
-        problem: "the schema changed while the undo was being prepared",
-      },
-      requireNotUndone(rows),
-    ];
+    const preparation = preparationSteps(rows, current);
     const changes: Step[] = [
       ...foldsUnicode ? capitalsTable() : [],
       ...parents.flatMap(({ before }) => before),
@@ -141,6 +126,45 @@ export class UndoPlanner {
       tally: tallyOf(rows),
     };
   }
+}
+
+/** Returns the rows that may prevent the undo, and the steps that map restored references to their parents. */
+async function findConflicts(
+  search: ParentSearch,
+  rows: readonly RowSteps[],
+  references: readonly Reference[],
+): Promise<{ reused: Conflicts; conflicts: Conflicts; parents: Phases[] }> {
+  const [reused, conflicts] = [new Map<RowSteps, Conflict[]>(), new Map<RowSteps, Conflict[]>()];
+  const parents: Phases[] = [];
+  for (const each of rows) {
+    reused.set(each, await search.examination.watchUpdated(each));
+    let own = keyConflicts(each);
+    for (const reference of references.filter(({ table }) => table === each.rows.table)) {
+      const found = await parentSteps(search, each, reference, `temp.undo_parents_${parents.length}`);
+      own = own.concat(found.conflicts);
+      parents.push(found);
+    }
+    conflicts.set(each, own);
+  }
+  await search.examination.finish();
+  return { reused, conflicts, parents };
+}
+
+function preparationSteps(rows: readonly RowSteps[], { version }: Schema): Step[] {
+  return [
+    ...rows.flatMap((each) => each.rows.finish()),
+    {
+      rows: `SELECT '' FROM pragma_schema_version WHERE schema_version <> ${version}`,
+      problem: "the schema changed while the undo was being prepared",
+    },
+    requireNotUndone(rows),
+  ];
+}
+
+async function insertionSteps(search: RowidSearch, rows: readonly RowSteps[]): Promise<Step[]> {
+  const steps: Step[][] = [];
+  for (const each of rows) steps.push(await renumberingSteps(search, each), each.insertDeleted());
+  return steps.flat();
 }
 
 function requireSameSchema(before: Schema, after: Schema): void {
@@ -218,7 +242,7 @@ function requireNotUndone(rows: readonly RowSteps[]): Check {
 
 /** Rejects the conflicts. If their rows are skipped first, the rows that depend on those are skipped too. */
 function conflictSteps(
-  conflicts: ReadonlyMap<RowSteps, readonly Conflict[]>,
+  conflicts: Conflicts,
   skips: boolean,
   counters: readonly Counter[],
 ): Step[] {

@@ -39,26 +39,7 @@ export function UndoDialog({ database, firstIndex, lastIndex, onDone, onClose }:
   const [chosen, setChosen] = useState<number>();
   const [choices, setChoices] = useState<UndoChoices>({});
   const index = chosen ?? (changes.length === 1 && isComplete ? changes[0]!.index : undefined);
-  const closed = useMemo(() => new AbortController(), []);
-  useEffect(() => () => closed.abort(), []);
-  const planner = useMemo(
-    () => index && new UndoPlanner(database, index, { signal: closed.signal, timeoutMs: TIMEOUT_MS }),
-    [database, index],
-  );
-  const rehearsal = useLoaded(async (signal) => {
-    if (!planner) return undefined;
-    const rehearse = async (given: UndoChoices) => {
-      const plan = await planner.plan(given);
-      return { plan, ...await runUndo(database, plan, true, { signal, timeoutMs: TIMEOUT_MS }) };
-    };
-    try {
-      const result = await rehearse(choices);
-      return { ready: { ...result, timers: await dueTimers(database, { signal }).catch(() => []) } };
-    } catch (error) {
-      if (!(error instanceof UndoRefused)) throw error;
-      return { error, nextSteps: await findNextSteps(error, choices, rehearse) };
-    }
-  }, [planner, choices]);
+  const rehearsal = useRehearsal(database, index, choices);
   const isLoading = found.isLoading || rehearsal.isLoading;
   const outcome = isLoading || rehearsal.error !== undefined ? undefined : rehearsal.value;
   const error = isLoading ? undefined : found.error ?? rehearsal.error ?? outcome?.error;
@@ -108,6 +89,30 @@ export function UndoDialog({ database, firstIndex, lastIndex, onDone, onClose }:
       )}
     </ConfirmDialog>
   );
+}
+
+/** Rehearses the undo, and after a refusal, the options that might lift it. */
+function useRehearsal(database: Database, index: number | undefined, choices: UndoChoices) {
+  const closed = useMemo(() => new AbortController(), []);
+  useEffect(() => () => closed.abort(), []);
+  const planner = useMemo(
+    () => index && new UndoPlanner(database, index, { signal: closed.signal, timeoutMs: TIMEOUT_MS }),
+    [database, index],
+  );
+  return useLoaded(async (signal) => {
+    if (!planner) return undefined;
+    const rehearse = async (given: UndoChoices) => {
+      const plan = await planner.plan(given);
+      return { plan, ...await runUndo(database, plan, true, { signal, timeoutMs: TIMEOUT_MS }) };
+    };
+    try {
+      const result = await rehearse(choices);
+      return { ready: { ...result, timers: await dueTimers(database, { signal }).catch(() => []) } };
+    } catch (error) {
+      if (!(error instanceof UndoRefused)) throw error;
+      return { error, nextSteps: await findNextSteps(error, choices, rehearse) };
+    }
+  }, [planner, choices]);
 }
 
 interface ChangeChoiceProps {

@@ -249,7 +249,7 @@ Deno.test({
     await page.see("A schema change cannot be undone alone");
     doesNotMatch(await page.text(), /Undo this change/);
 
-    // The timeline combines these writes, which all fall into the same second or two.
+    // The timeline combines these writes, at the latest when they have aged a little.
     const staff = client.database("staff");
     await staff.batch([
       "CREATE TABLE people (id INTEGER PRIMARY KEY, name)",
@@ -262,9 +262,14 @@ Deno.test({
     await staff.execute("INSERT INTO seat VALUES ('d')");
     await change(staff, "CREATE TABLE later (x)");
     await visit(page, "timeline/staff");
-    await page.see("Show grouped changes");
-    await page.page.$$eval(".group > button", (buttons) => buttons.forEach((each) => each.click()));
-    await page.click("people -3, seat -1");
+    const single = '.group [title="people -3, seat -1"]';
+    await eventually("the deletion in an expanded group", async () => {
+      await page.page.reload();
+      await page.see("Show grouped changes");
+      for (const toggle of await page.page.$$(".group > button")) await toggle.click();
+      return await page.page.waitForSelector(single, { timeout: 5_000 }).then(() => true, () => false);
+    });
+    await page.page.locator(single).click();
     await page.see(/rows of people\s+3 removed/);
     await page.click("Undo this change…");
     await page.see("people (id = 1) is blocked by people (id = 1, name = 'd')");

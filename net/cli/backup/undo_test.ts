@@ -55,14 +55,14 @@ Deno.test("undo lists changes, rehearses one, prints it and applies it", () =>
     );
     match(
       await run(`${wrong.index} --keep-edited --skip-conflicts`),
-      /^Would restore 1 row of ticket.*\n.*kept:\n  name of customer \(id = 2\)\n.*left out:\n  ticket \(id = 4\) is blocked/,
+      /^Would restore 1 row of ticket.*\n.*kept:\n {2}name of customer \(id = 2\)\n.*left out:\n {2}ticket \(id = 4\) is blocked/,
     );
     await db.execute("CREATE TRIGGER k BEFORE INSERT ON ticket BEGIN SELECT RAISE(ABORT, 'closed'); END");
     const added = await db.batch(["UPDATE customer SET name = 'x'", "DELETE FROM ticket"]);
     await db.execute("UPDATE customer SET name = 'y'");
     await rejects(
       run(`${added.index}`),
-      /changed.\n  More options would not help: .*closed.*\n.*walraft rollback[^\n]*$/,
+      /changed.\n {2}More options would not help: .*closed.*\n.*walraft rollback[^\n]*$/,
     );
   }));
 

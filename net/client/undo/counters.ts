@@ -114,24 +114,16 @@ function sumsOf(terms: readonly Term[], keys: readonly string[]): string {
  * after the undo. They cancel out, unless the undo skipped a row, or a later write changed a restored row's share.
  */
 async function counterOf(
-  { read, index, triggers, groups, choices }: CounterSearch,
+  search: CounterSearch,
   terms: readonly Term[],
   temporary: string,
 ): Promise<Counter | undefined> {
+  const { read, index, groups, choices } = search;
   const { table, column } = terms[0]!;
   const rows = groups.find(({ rows }) =>
     foldCase(rows.table) === table && rows.keys[0] === rows.facts.keys[0]
   );
-  const sources = groups.filter(({ rows }) =>
-    terms.some(({ trigger }) => trigger.table === foldCase(rows.table))
-  );
-  // The undo can change the sums of rows that the entry did not touch. That matters if a trigger would have run.
-  const checksAllRows = sources.some(({ rows: source }) =>
-    triggers.some(({ table: own, event, statements }) =>
-      own === foldCase(source.table) && statements.some(({ targets }) => targets.includes(table)) &&
-      (event === "UPDATE" ? source.counts.updated > 0 : event === "DELETE" && choices.skipConflicts)
-    )
-  );
+  const checksAllRows = mayChangeOtherSums(search, terms);
   const name = rows?.rows.facts.stored.find((each) => foldCase(each) === column);
   const isRestored = name !== undefined &&
     (rows!.rows.updatedColumns.has(name) || rows!.rows.counts.deleted > 0);
@@ -143,17 +135,7 @@ async function counterOf(
   const [sums, keyNames] = [sumsOf(terms, keys), numbered("k", keys)];
   const key = keyNames.join(", ");
   if (await unlessSqlError(read(index, `${sums} LIMIT 0`)) === undefined) return undefined;
-  const recorded: string[] = [];
-  for (const list of valueLists(Object.values(rows?.rows.changedKeys ?? {}).flat())) {
-    for (
-      const [at, state, amount] of [[index - 1, "before", "-amount"], [index, "after", "amount"]] as const
-    ) {
-      const sql = `SELECT ${
-        quotedList([...keyNames, `'${state}'`, amount])
-      } FROM (${sums}) WHERE (${key}) IN (${list})`;
-      for (const [literals] of await read(at, sql)) recorded.push(String(literals));
-    }
-  }
+  const recorded = rows === undefined ? [] : await readPastSums(read, index, sums, rows);
   const add = (state: string, amount: string): Step => ({
     sql: `INSERT INTO ${temporary} SELECT ${key}, '${state}', ${amount} FROM (${sums})`,
   });
@@ -191,6 +173,43 @@ async function counterOf(
     });
   }
   return { rows, table, column, before, after };
+}
+
+/** Whether the undo may change the sums of rows that the entry did not touch, in a way that would run a trigger. */
+function mayChangeOtherSums({ triggers, groups, choices }: CounterSearch, terms: readonly Term[]): boolean {
+  const { table } = terms[0]!;
+  const sources = groups.filter(({ rows }) =>
+    terms.some(({ trigger }) => trigger.table === foldCase(rows.table))
+  );
+  return sources.some(({ rows: source }) =>
+    triggers.some(({ table: own, event, statements }) =>
+      own === foldCase(source.table) && statements.some(({ targets }) => targets.includes(table)) &&
+      (event === "UPDATE" ? source.counts.updated > 0 : event === "DELETE" && choices.skipConflicts)
+    )
+  );
+}
+
+/** Returns the changed rows' sums before and after the entry, each as a list of literals. */
+async function readPastSums(
+  read: ReadAt,
+  index: number,
+  sums: string,
+  { rows }: RowSteps,
+): Promise<string[]> {
+  const keyNames = numbered("k", rows.keys);
+  const key = keyNames.join(", ");
+  const recorded: string[] = [];
+  for (const list of valueLists(Object.values(rows.changedKeys).flat())) {
+    for (
+      const [at, state, amount] of [[index - 1, "before", "-amount"], [index, "after", "amount"]] as const
+    ) {
+      const sql = `SELECT ${
+        quotedList([...keyNames, `'${state}'`, amount])
+      } FROM (${sums}) WHERE (${key}) IN (${list})`;
+      for (const [literals] of await read(at, sql)) recorded.push(String(literals));
+    }
+  }
+  return recorded;
 }
 
 /** Marks the rows whose counter only followed its sum, and adds its later changes to its old and new value. */

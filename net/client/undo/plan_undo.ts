@@ -8,7 +8,7 @@ import { type Counter, findCounters } from "./counters.ts";
 import { derivedValueSteps } from "./derived_values.ts";
 import { Examination, LaterEntries } from "./examination.ts";
 import { renumberingSteps, type RowidSearch } from "./hidden_rowids.ts";
-import { History, type LogEntry, notInHistory, type TableCounts } from "./log_entries.ts";
+import { type EntrySummary, History, type LogEntry, notInHistory, type TableCounts } from "./log_entries.ts";
 import { orphanSteps, type ParentSearch, parentSteps, readReferences, type Reference } from "./references.ts";
 import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
 import { RowSteps } from "./row_steps.ts";
@@ -55,11 +55,7 @@ export class UndoPlanner {
   async plan(choices: UndoChoices = {}): Promise<UndoPlan> {
     const [history, index] = [this.#history, this.#index];
     const { read } = history;
-    const [entry] = await history.entries(index, index, 1);
-    const summary = entry && await history.summary(index);
-    if (entry === undefined || summary === undefined) throw notInHistory();
-    const schema = await readSchema(read, index);
-    requireSameSchema(await readSchema(read, index - 1), schema);
+    const { entry, summary, schema } = await readEntry(history, index);
     if (!choices.wholeEntry) requireOneTransaction(entry);
     // Later changes to the schema fail the plan's first check.
     const now = await this.#later.now();
@@ -126,6 +122,19 @@ export class UndoPlanner {
       tally: tallyOf(rows),
     };
   }
+}
+
+/** @throws UndoRefused if the entry is not in the history, or changed the schema */
+async function readEntry(
+  history: History,
+  index: number,
+): Promise<{ entry: LogEntry; summary: EntrySummary; schema: Schema }> {
+  const [entry] = await history.entries(index, index, 1);
+  const summary = entry && await history.summary(index);
+  if (entry === undefined || summary === undefined) throw notInHistory();
+  const schema = await readSchema(history.read, index);
+  requireSameSchema(await readSchema(history.read, index - 1), schema);
+  return { entry, summary, schema };
 }
 
 /** Returns the rows that may prevent the undo, and the steps that map restored references to their parents. */

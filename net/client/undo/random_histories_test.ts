@@ -51,7 +51,7 @@ function ignoreConstraint(error: unknown): undefined {
 
 Deno.test("after random histories, an undo equals a database without the mistake or changes nothing", () =>
   withHistory(1, async ({ client }) => {
-    const outcomes = { independent: 0, overlapping: 0, refused: 0 };
+    const outcomes = { independent: 0, overlapping: 0, refused: 0, incomparable: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
       const blog = new RandomBlog(new SeededRandom(seed));
       const [db, control] = [client.database(`db${seed}`), client.database(`control${seed}`)];
@@ -73,17 +73,25 @@ Deno.test("after random histories, an undo equals a database without the mistake
       while (mistake === undefined) mistake = await run(blog.mistake());
       const touched = mistake.changed.union(mistake.needed);
       const later: string[] = [];
-      let overlaps = false;
+      let [overlaps, isComparable] = [false, true];
+      const taken = new Set<string>();
       while (later.length < LATER_WRITES) {
         // A write that fails or changes nothing because of the mistake is not repaired.
         const sql = blog.write();
         const effect = await run([sql]);
         if (effect === undefined) continue;
         later.push(sql);
+        // A row that took a key of the mistake and gave it up again could not have existed without the mistake.
+        if (!sql.startsWith("INSERT")) isComparable &&= effect.changed.isDisjointFrom(taken);
+        else for (const key of effect.changed.intersection(mistake.changed)) taken.add(key);
         overlaps ||= !effect.changed.isDisjointFrom(touched);
       }
       const before = await stateOf(db);
       const refusal: unknown = await undo(db, mistake.index).then(() => undefined, (error) => error);
+      if (refusal === undefined && !isComparable) {
+        outcomes.incomparable++;
+        continue;
+      }
       if (refusal === undefined) await control.batch([...blog.schema, ...later]);
       else ok(refusal instanceof UndoRefused && overlaps, `seed ${seed}: ${refusal}`);
       deepEqual(await stateOf(db), refusal === undefined ? await stateOf(control) : before);

@@ -33,9 +33,13 @@ Deno.test("expired cache entries give way to a write or a transaction that needs
 });
 
 Deno.test("an inline session leaves the removal of expired entries to an executor", async () => {
+  // The quota rejects the commit, which aborts the session.
+  const { results, pages } = (await open(true)).runBatch([job(WRITE), job("SELECT 1")]);
+  deepEqual(
+    [results.map((each) => each.ok || each.error.code), pages],
+    [["engine_failed", "engine_failed"], []],
+  );
   const database = await open(true);
-  const { results, pages } = database.runBatch([job(WRITE), job("SELECT 1")]);
-  deepEqual([results, pages], [[], []]);
   throws(() => database.writer.beginTransaction(), /An executor must/);
   database.writer.limitSize();
   equal(database.inside(WRITE).changes, 1);

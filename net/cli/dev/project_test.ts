@@ -16,7 +16,9 @@ function recordingDatabase(): Database {
       const [, sql] = statements[1].params;
       if (sql.includes("BROKEN")) return Promise.reject(invalidArgument("syntax error"));
       rows.push({ sql });
-      return Promise.resolve({ results: statements.map(() => ({ changes: 0, lastInsertRowid: 0 })) });
+      return Promise.resolve({
+        results: statements.map(() => ({ rows: [], changes: 0, lastInsertRowid: 0 })),
+      });
     },
   } as unknown as Database;
 }

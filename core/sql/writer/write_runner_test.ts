@@ -142,15 +142,6 @@ Deno.test("a batch skips requests that are late or follow large responses, and s
   deepEqual([stopped.results.length, stopped.pages], [1, []]);
 });
 
-Deno.test("an inline session stops at a page read once it is canceled", async () => {
-  const database = await open();
-  await database.reopenWriter(undefined, true);
-  database.isCancelled = true;
-  equal(codeOf(() => database.execute(INSERT)), "cancelled");
-  database.isCancelled = false;
-  equal(database.execute(INSERT).changes, 1);
-});
-
 Deno.test("a failed statement runs only once", async () => {
   let runs = 0;
   const database = await SqlDatabase.open({

@@ -17,7 +17,7 @@ function recordingDatabase(): Database {
       if (sql.includes("BROKEN")) return Promise.reject(invalidArgument("syntax error"));
       rows.push({ sql });
       return Promise.resolve({
-        results: statements.map(() => ({ rows: [], changes: 0, lastInsertRowid: 0 })),
+        results: statements.map(() => ({ columns: [], changes: 0, lastInsertRowid: 0 })),
       });
     },
   } as unknown as Database;

@@ -140,9 +140,7 @@ export class ApiResultWriter implements ResultWriter {
 
   textAt(bytes: Uint8Array, start: number, end: number): void {
     this.#next();
-    const encoder = this.#encoder;
-    if (encoder.textAt === undefined) encoder.text(bytes.subarray(start, end));
-    else encoder.textAt(bytes, start, end);
+    this.#encoder.textAt(bytes, start, end);
   }
 
   blob(bytes: Uint8Array): void {

@@ -1,4 +1,4 @@
-import { wellFormed } from "../../base/text/utf8.ts";
+import { wellFormed } from "./utf8.ts";
 import { OutputBuffer } from "./output_buffer.ts";
 import type { ValueEncoder } from "./value_encoder.ts";
 
@@ -13,8 +13,6 @@ const TEXT = new TextEncoder();
  */
 export class MsgpackEncoder implements ValueEncoder {
   readonly #out = new OutputBuffer();
-  readonly #number = new DataView(new ArrayBuffer(9));
-  readonly #numberBytes = new Uint8Array(this.#number.buffer);
 
   get length(): number {
     return this.#out.length;
@@ -55,8 +53,7 @@ export class MsgpackEncoder implements ValueEncoder {
   }
 
   endOpenArray(mark: number, count: number): void {
-    const { bytes } = this.#out;
-    new DataView(bytes.buffer).setUint32(mark + 1, count);
+    this.#out.view.setUint32(mark + 1, count);
   }
 
   null(): void {
@@ -69,16 +66,14 @@ export class MsgpackEncoder implements ValueEncoder {
 
   /** Writes a uint 64. In contrast, `integer` writes every 64-bit value as an int 64. */
   uint64(value: bigint): void {
-    this.#number.setUint8(0, 0xcf);
-    this.#number.setBigUint64(1, value);
-    this.#out.append(this.#numberBytes);
+    const at = this.#tag(0xcf, 8);
+    this.#out.view.setBigUint64(at, value);
   }
 
   integer(value: number | bigint): void {
     if (typeof value === "bigint") {
-      this.#number.setUint8(0, 0xd3);
-      this.#number.setBigInt64(1, value);
-      this.#out.append(this.#numberBytes);
+      const at = this.#tag(0xd3, 8);
+      this.#out.view.setBigInt64(at, value);
     } else if (value >= 0) this.#unsigned(value);
     else this.#negative(value);
   }
@@ -100,22 +95,29 @@ export class MsgpackEncoder implements ValueEncoder {
   }
 
   #int64(value: number): void {
-    this.#number.setUint8(0, 0xd3);
-    this.#number.setInt32(1, Math.floor(value / TWO_POWER_32));
-    this.#number.setUint32(5, value >>> 0);
-    this.#out.append(this.#numberBytes);
+    const at = this.#tag(0xd3, 8);
+    this.#out.view.setInt32(at, Math.floor(value / TWO_POWER_32));
+    this.#out.view.setUint32(at + 4, value >>> 0);
   }
 
   real(value: number): void {
-    this.#number.setUint8(0, 0xcb);
-    this.#number.setFloat64(1, value);
-    this.#out.append(this.#numberBytes);
+    const at = this.#tag(0xcb, 8);
+    this.#out.view.setFloat64(at, value);
   }
 
   text(utf8: Uint8Array): void {
     const text = wellFormed(utf8);
     this.#head(text.length, 0xa0, FIX_TEXT_LENGTH_MAX, 0xd9, 0xda);
     this.#out.append(text);
+  }
+
+  textAt(source: Uint8Array, start: number, end: number): void {
+    const out = this.#out;
+    const mark = out.length;
+    this.#head(end - start, 0xa0, FIX_TEXT_LENGTH_MAX, 0xd9, 0xda);
+    if (out.tryUtf8(source, start, end)) return;
+    out.length = mark;
+    this.text(source.subarray(start, end));
   }
 
   string(value: string): void {
@@ -146,20 +148,29 @@ export class MsgpackEncoder implements ValueEncoder {
     else this.#tagged32(tag16 + 1, count);
   }
 
+  /** Writes a tag, and returns the position of the `count` bytes that follow it. */
+  #tag(tag: number, count: number): number {
+    const out = this.#out;
+    out.reserve(1 + count);
+    const at = out.length;
+    out.bytes[at] = tag;
+    out.length = at + 1 + count;
+    return at + 1;
+  }
+
   #tagged8(tag: number, value: number): void {
-    this.#out.byte(tag);
-    this.#out.byte(value);
+    const at = this.#tag(tag, 1);
+    this.#out.bytes[at] = value;
   }
 
   #tagged16(tag: number, value: number): void {
-    this.#tagged8(tag, value >> 8);
-    this.#out.byte(value & 0xff);
+    const at = this.#tag(tag, 2);
+    this.#out.view.setUint16(at, value);
   }
 
   #tagged32(tag: number, value: number): void {
-    this.#tagged16(tag, value >>> 16);
-    this.#out.byte((value >> 8) & 0xff);
-    this.#out.byte(value & 0xff);
+    const at = this.#tag(tag, 4);
+    this.#out.view.setUint32(at, value);
   }
 
   moveTailTo(position: number, middle: number): void {

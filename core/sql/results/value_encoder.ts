@@ -7,6 +7,7 @@ import type { ValueSink } from "./result_writer.ts";
 export interface ValueEncoder extends ValueSink {
   /** The number of bytes written so far. */
   readonly length: number;
+  textAt(bytes: Uint8Array, start: number, end: number): void;
   separator(): void;
   beginMap(count: number): void;
   endMap(): void;

@@ -1,5 +1,5 @@
 import { assert } from "../../../core/base/assert.ts";
-import { wellFormed } from "../../../core/base/text/utf8.ts";
+import { wellFormed } from "../../../core/sql/results/utf8.ts";
 import type { ResultColumn, ResultWriter } from "../../../core/sql/results/result_writer.ts";
 import type { EncodedFields } from "../../../core/sql/values.ts";
 import { beginFrame, endFrame } from "./codec/frame.ts";

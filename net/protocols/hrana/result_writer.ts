@@ -133,6 +133,12 @@ export class HranaResultWriter implements ResultWriter {
     this.#json.raw(END);
   }
 
+  textAt(bytes: Uint8Array, start: number, end: number): void {
+    this.#begin(TEXT);
+    this.#json.textAt(bytes, start, end);
+    this.#json.raw(END);
+  }
+
   blob(bytes: Uint8Array): void {
     this.#begin(BLOB);
     this.#json.base64(bytes);

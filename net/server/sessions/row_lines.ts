@@ -65,6 +65,11 @@ export class RowLinesWriter implements ResultWriter {
     this.#endValue();
   }
 
+  textAt(bytes: Uint8Array, start: number, end: number): void {
+    this.#json.textAt(bytes, start, end);
+    this.#endValue();
+  }
+
   blob(bytes: Uint8Array): void {
     this.#json.blob(bytes);
     this.#endValue();

@@ -1,9 +1,8 @@
+import { isUtf8 } from "node:buffer";
+
 const FIRST_NOT_ASCII = 0x80;
-/**
- * Input up to this size is scanned for non-ASCII bytes, and decoded only if it has any. Longer input is
- * always decoded.
- */
-const SCANNED_BYTES_MAX = 4096;
+/** Up to this size, scanning for non-ASCII bytes is faster than a native call. */
+const SCANNED_BYTES_MAX = 64;
 const ENCODER = new TextEncoder();
 /**
  * The decoder tolerates invalid UTF-8, because SQLite stores any bytes as text. It preserves a byte order
@@ -11,12 +10,12 @@ const ENCODER = new TextEncoder();
  */
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Replaces invalid UTF-8 sequences with U+FFFD. Short ASCII input is returned without copying. */
+/** Replaces invalid UTF-8 sequences with U+FFFD. Valid input is returned without copying. */
 export function wellFormed(text: Uint8Array): Uint8Array {
-  return isAscii(text) ? text : ENCODER.encode(DECODER.decode(text));
+  return isShortAscii(text) || isUtf8(text) ? text : ENCODER.encode(DECODER.decode(text));
 }
 
-function isAscii(bytes: Uint8Array): boolean {
+function isShortAscii(bytes: Uint8Array): boolean {
   const { length } = bytes;
   if (length > SCANNED_BYTES_MAX) return false;
   let bits = 0;

@@ -128,7 +128,7 @@ export function toQueryCall(
     body: bodyOf({}),
     runsSql: true,
     sendsTimeout: true,
-    query: isRepeatable ? { sql, level, maxAgeMs, params, toNodeMs } : undefined,
+    query: isRepeatable ? { sql, level, maxAgeMs, params, options, toNodeMs } : undefined,
     atIndex: level === "index" && index === undefined
       ? (index) => ({ body: bodyOf(index === undefined ? { level: "linearizable" } : { index }) })
       : undefined,

@@ -3,7 +3,7 @@ import { equal, match, ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { DatabaseSync } from "node:sqlite";
 import { encode } from "@msgpack/msgpack";
-import { CALLS_PATH, CALLS_PROTOCOL, EntryKind } from "../../net/common/call_messages.ts";
+import { CALLS_PATH, CALLS_PROTOCOLS, EntryKind } from "../../net/common/call_messages.ts";
 import { tupleOf, writeRequest } from "../dqlite/client_codec.ts";
 import { TupleWriter } from "../../net/protocols/dqlite/tuple/tuple_writer.ts";
 import { writeAll } from "../../net/common/tcp/byte_stream.ts";
@@ -145,7 +145,7 @@ const webSocket: Start = async (socket, random) => {
 };
 
 const callSocket: Start = async (socket, random) => {
-  const input = await upgrade(socket, CALLS_PATH, CALLS_PROTOCOL);
+  const input = await upgrade(socket, CALLS_PATH, CALLS_PROTOCOLS[2]);
   return {
     socket,
     textLengthMax: 15_000,

@@ -4,10 +4,11 @@ import { setImmediate } from "node:timers/promises";
 import { replacing } from "../../core/base/replacing.ts";
 import type { NodeService } from "../../core/service/node_service.ts";
 import { CallWriter } from "../../net/client/calls/socket/call_writer.ts";
+import { Client } from "../../net/client/client.ts";
 import {
   CALL_LIMITS,
   CALLS_PATH,
-  CALLS_PROTOCOL,
+  CALLS_PROTOCOLS,
   EntryKind,
   WITNESS_HEADER,
 } from "../../net/common/call_messages.ts";
@@ -35,16 +36,29 @@ function payloadsOf(frame: Uint8Array, isMasked: boolean): string[] {
   return payloads;
 }
 
-Deno.test("the call socket's name and limits match version 1", () => {
+/** Returns the list that receives the messages of both ends, in order. */
+function recordMessages(connection: MemoryConnection): string[] {
+  const messages: string[] = [];
+  const [toNode, toClient] = [connection.push.bind(connection), connection.onWrite];
+  connection.push = (frame) => (messages.push(...payloadsOf(frame.slice(), true)), toNode(frame));
+  connection.onWrite = (frame) => (messages.push(...payloadsOf(frame, false)), toClient(frame));
+  return messages;
+}
+
+Deno.test("the call socket's names and limits match versions 1 and 2", () => {
   deepStrictEqual(
-    [CALLS_PATH, CALLS_PROTOCOL, CALL_LIMITS],
-    ["/v1/calls", "walraft-calls1", {
-      messageBytesMax: 131_072,
-      // Either end may have a lower limit, because a declined call uses HTTP.
-      callsMax: 16_384,
-      statementsMax: 256,
-      statementsBytesMax: 131_072,
-    }],
+    [CALLS_PATH, CALLS_PROTOCOLS, CALL_LIMITS],
+    [
+      "/v1/calls",
+      { 1: "walraft-calls1", 2: "walraft-calls2" },
+      {
+        messageBytesMax: 131_072,
+        // Either end may have a lower limit, because a declined call uses HTTP.
+        callsMax: 16_384,
+        statementsMax: 256,
+        statementsBytesMax: 131_072,
+      },
+    ],
   );
 });
 
@@ -122,11 +136,33 @@ Deno.test("the entries of witness reads match version 1", async () => {
   });
   const clock = new ManualClock();
   const handle = createApp({ clock, version: "test", access: openAccess(node, clock) });
-  const { connection, ended } = socketPair(manualRuntime(clock, fetch), { handle });
+  const runtime = manualRuntime(clock, fetch);
+  const { connection, ended } = socketPair(runtime, { handle }, undefined, false, 1);
   const [written, golden] = [new EntryLog(false), new EntryLog(false)];
   for (const hex of responses) golden.push(frameOf(Opcode.binary, Uint8Array.fromHex(hex)));
   connection.onWrite = (frame) => written.push(frame);
   connection.push(frameOf(Opcode.binary, Uint8Array.fromHex(calls), 1));
   await Promise.all([ended, setImmediate().then(() => connection.close())]);
   deepStrictEqual(written.entries.toSorted(([, one], [, other]) => one - other), golden.entries);
+});
+
+Deno.test("a result matches version 2", async () => {
+  const node = new FakeNodeService();
+  const fields = { columns: ["a", "b", "c"], types: ["TEXT", null, null], rows: [["é", -300, 0.5]] };
+  node.queryFields = JSON.stringify(fields).slice(1, -1);
+  const clock = new ManualClock();
+  const runtime = manualRuntime(clock, fetch);
+  const handle = createApp({ clock, version: "test", access: openAccess(node, clock) });
+  const { connection, client: socket } = socketPair(runtime, { handle });
+  const messages = recordMessages(connection);
+  const callSockets = { socketFor: () => socket, close: () => socket.retire() };
+  const client = new Client(
+    "http://127.0.0.1",
+    { socket: true, discover: false },
+    { ...runtime, callSockets },
+  );
+  const { columns, types, rows } = await client.database("a").query("SELECT 1", [], { rows: "arrays" });
+  client.close();
+  deepStrictEqual({ columns, types, rows }, fields);
+  deepStrictEqual(messages, goldenLines("v19/call_socket_result.hex"));
 });

@@ -7,6 +7,8 @@ import { CallSocket, type Wire } from "../../net/client/calls/socket/call_socket
 import type { CallSockets } from "../../net/client/calls/socket/node_sockets.ts";
 import {
   CALL_LIMITS,
+  CALLS_PROTOCOLS,
+  type CallsVersion,
   ENTRY_HEAD_BYTES,
   readEntries,
   writeEntryHead,
@@ -132,11 +134,12 @@ export function socketPair(
   deps: Pick<ServedSocketDeps, "handle"> & Partial<ServedSocketDeps>,
   token?: string,
   hasWitnesses = false,
+  version: CallsVersion = 2,
 ) {
   const connection = new MemoryConnection();
   const wire = new MemoryWire(connection);
-  const client = new CallSocket(wire, runtime, token, hasWitnesses);
-  const headers = new Map([["host", "127.0.0.1"]]);
+  const client = new CallSocket(wire, runtime, token, hasWitnesses, version);
+  const headers = new Map([["host", "127.0.0.1"], ["sec-websocket-protocol", CALLS_PROTOCOLS[version]]]);
   if (token !== undefined) headers.set("authorization", `Bearer ${token}`);
   const defaults = { isShed: () => false, idleMsMax: LIMITS.connectionIdleMsMax, metrics: new HttpMetrics() };
   const served = new ServedSocket(connection, { headers }, { ...defaults, clock: runtime, ...deps });

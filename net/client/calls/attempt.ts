@@ -18,6 +18,7 @@ import {
   type Transport,
 } from "./transport/transport.ts";
 import { amended, isWalraftError, toWalraftError, WalraftError } from "../walraft_error.ts";
+import type { RowOptions } from "../values/results.ts";
 import { onAbort } from "./signals.ts";
 
 /** One logical request, which may take several attempts on different nodes. */
@@ -98,6 +99,7 @@ export interface QueryParts {
   readonly maxAgeMs: number | undefined;
   /** The encoded parameters. */
   readonly params: object | undefined;
+  readonly options: RowOptions;
   /** Converts the call's remaining time to `timeout_ms`. */
   readonly toNodeMs: (remainingMs: number) => number;
 }
@@ -343,7 +345,7 @@ export function toResponse(
  * Creates the error for a response that came from a proxy or another program instead of a node. If the status
  * is 5xx, the node may still have run the request.
  */
-function invalidResponse(attempt: Attempt, status: number, problem: string, cause: unknown) {
+export function invalidResponse(attempt: Attempt, status: number, problem: string, cause: unknown) {
   const { url, call } = attempt;
   const rejected = status >= 400 && status < 500;
   const advice = status === 413

@@ -28,15 +28,18 @@ export function responseTooLarge(bytesMax: number, status: number): WalraftError
 
 /** Decodes a whole body. Node.js has no fast path for decoding it chunk by chunk. */
 export function joinedText(chunks: readonly Uint8Array[]): string {
-  utf8 ??= new TextDecoder();
-  if (chunks.length <= 1) return utf8.decode(chunks[0]);
+  return (utf8 ??= new TextDecoder()).decode(joinedBytes(chunks));
+}
+
+export function joinedBytes(chunks: readonly Uint8Array[]): Uint8Array {
+  if (chunks.length === 1) return chunks[0]!;
   const whole = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const chunk of chunks) {
     whole.set(chunk, at);
     at += chunk.length;
   }
-  return utf8.decode(whole);
+  return whole;
 }
 
 export interface DownloadOptions {

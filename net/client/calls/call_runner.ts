@@ -21,7 +21,7 @@ import { isFromOlderNode, isHealthy, isNodeSpecific, planRetry } from "./retry.t
 import type { Runtime } from "./runtime.ts";
 import { NEVER_ABORTED } from "./signals.ts";
 import type { CallSocket } from "./socket/call_socket.ts";
-import { isCarried, sendOnSocket, UNCONFIRMED, UNSERVED } from "./socket/socket_attempt.ts";
+import { isCarried, OVERSIZED, sendOnSocket, UNCONFIRMED, UNSERVED } from "./socket/socket_attempt.ts";
 import type { Topology } from "./topology.ts";
 import type { WitnessCheck } from "./witness/witness_check.ts";
 import { amended, isWalraftError, WalraftError } from "../walraft_error.ts";
@@ -113,8 +113,8 @@ interface Progress {
   isTokenRefreshed: boolean;
   /** Undefined for a long poll or an event stream, which would keep its place indefinitely. */
   queued: { readonly queue: CallQueue; readonly place: Place } | undefined;
-  /** Whether the next attempt must use HTTP, because the node did not start the call on its socket. */
-  isUnserved: boolean;
+  /** Set if the next attempt must use HTTP, because the socket did not serve the call. */
+  httpReason: HttpReason | undefined;
 }
 
 type AttemptLimits = Pick<
@@ -295,8 +295,8 @@ export class CallRunner {
           const { token } = progress;
           const limits = { startMs: nowMs, timeoutMs, remainingMs, signal, wantsStream, token, trace };
           const response = await this.#send(cluster, url, sent, limits, progress);
-          if (response === UNSERVED || response === UNCONFIRMED) {
-            progress.isUnserved = response === UNSERVED;
+          if (response === UNSERVED || response === OVERSIZED || response === UNCONFIRMED) {
+            if (response !== UNCONFIRMED) progress.httpReason = response === UNSERVED ? "busy" : "size";
             progress.attempts--;
             trace.attempts--;
             continue;
@@ -388,8 +388,8 @@ export class CallRunner {
       probes: runtime.isolatesRequests ? new Probes(runtime) : this.#probes,
       isScoped: this.router.isPinned || call.isScoped === true,
     };
-    const socket = progress?.isUnserved ? "busy" : this.#socketFor(attempt, url);
-    if (progress !== undefined) progress.isUnserved = false;
+    const socket = progress?.httpReason ?? this.#socketFor(attempt, url);
+    if (progress !== undefined) progress.httpReason = undefined;
     trace.httpReason = typeof socket === "string" ? socket : undefined;
     if (typeof socket === "string") return sendAttempt(runtime, attempt);
     const check = isLeader ? this.#witnessCheck(cluster, socket, attempt) : undefined;
@@ -614,7 +614,7 @@ function newProgress(call: Call, cluster: ClusterLink, startMs: number): Progres
     token: undefined,
     isTokenRefreshed: false,
     queued: undefined,
-    isUnserved: false,
+    httpReason: undefined,
   };
 }
 

@@ -25,7 +25,7 @@ let renewedMs = -Infinity;
  * - `connecting`: the socket is not open yet.
  * - `rejected`: the handshake failed, as it usually does over HTTP/2. The client tries again within a minute.
  * - `call`: the call is a stream, or a write without an idempotency key whose timeout exceeds a minute.
- * - `size`: the request exceeds 16,384 characters.
+ * - `size`: the request exceeds 16,384 characters, or the result exceeded a size limit in the socket's encoding.
  * - `busy`: the socket is full, or the node is short of memory or is closing the socket.
  */
 export type HttpReason =

@@ -7,6 +7,8 @@ import type { QueryOptions, SqlValue, StatementResult, TableChanges, WriteFacts 
 export type RowOptions = Pick<QueryOptions, "rows" | "integers">;
 
 export function toRows<Row extends object>(response: Json, { rows, integers }: RowOptions): Row[] {
+  // A call socket decodes its rows in one pass.
+  if (response.decodedRows !== undefined) return response.decodedRows as Row[];
   const arrays = decodeRowArrays((response.rows ?? []) as unknown[], integers === "bigint");
   return (rows === "arrays" ? arrays : toRowObjects(arrays, toColumns(response))) as unknown as Row[];
 }

@@ -249,7 +249,7 @@ test("a MockAgent gets HTTP, and a ProxyAgent gets the socket", async (context) 
   const uri = `http://127.0.0.1:${server.address().port}`;
   undici.setGlobalDispatcher(new undici.ProxyAgent({ uri, proxyTunnel: true }));
   await reopen();
-  match(tunneled, /walraft-calls1/);
+  match(tunneled, /walraft-calls2/);
 });
 
 test("the socket presents the client certificate of the current dispatcher", async (context) => {

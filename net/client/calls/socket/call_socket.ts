@@ -1,6 +1,7 @@
 /** The client's end of a call socket. It only moves requests and responses; `SocketAttempt` decides their outcome. */
 import {
   CALL_LIMITS,
+  type CallsVersion,
   type Entry,
   EntryKind,
   readEntries,
@@ -74,6 +75,7 @@ const ID_MAX = 2 ** 30;
 export class CallSocket {
   /** Whether the node knows the entries of witness reads. */
   readonly hasWitnesses: boolean;
+  readonly version: CallsVersion;
   readonly #wire: Wire;
   readonly #runtime: Pick<Runtime, "nowMs" | "startTimer">;
   readonly #writer: CallWriter;
@@ -99,7 +101,9 @@ export class CallSocket {
     runtime: Pick<Runtime, "nowMs" | "startTimer">,
     token: string | undefined,
     hasWitnesses = false,
+    version: CallsVersion = 2,
   ) {
+    this.version = version;
     this.hasWitnesses = hasWitnesses;
     this.#wire = wire;
     this.#runtime = runtime;

@@ -2,6 +2,7 @@
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
+import { encode } from "@msgpack/msgpack";
 import { ManualRuntime } from "../../../../tests/support/manual_runtime.ts";
 import {
   EntryLog,
@@ -36,7 +37,10 @@ const result = (id: number): PlainEntry => [
   EntryKind.result,
   id,
   200,
-  `${"\0".repeat(RESULT_FACTS_BYTES)}"columns":["a"],"types":[null],"rows":[[1]]`,
+  Uint8Array.of(
+    ...new Uint8Array(RESULT_FACTS_BYTES),
+    ...encode({ columns: ["a"], types: [null], rows: [[1]] }).subarray(1),
+  ),
 ];
 
 /** Waits until a call that was just made has been sent. */

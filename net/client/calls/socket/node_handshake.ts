@@ -1,5 +1,11 @@
 /** Opens a call socket through the dispatcher behind Node.js's `fetch`, so that its proxy and certificates apply. */
-import { CALLS_PATH, CALLS_PROTOCOL, DIRECT_HEADER, WITNESS_HEADER } from "../../../common/call_messages.ts";
+import {
+  CALLS_PATH,
+  CALLS_PROTOCOLS,
+  DIRECT_HEADER,
+  versionIn,
+  WITNESS_HEADER,
+} from "../../../common/call_messages.ts";
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import type { Runtime } from "../runtime.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
@@ -61,15 +67,16 @@ export async function openSocket(handshake: Handshake): Promise<Opened> {
   const key = crypto.getRandomValues(new Uint8Array(16)).toBase64();
   const { status, header, socket } = await upgrade(handshake, key);
   const accept = node.getBuiltinModule("node:crypto").createHash("sha1").update(key + ACCEPT_SUFFIX);
+  const version = versionIn(header("sec-websocket-protocol"));
   const isValid = status === 101 && header("upgrade")?.toLowerCase() === "websocket" &&
     header("sec-websocket-accept") === accept.digest("base64") &&
-    header("sec-websocket-protocol") === CALLS_PROTOCOL && header("sec-websocket-extensions") === null;
+    version !== undefined && header("sec-websocket-extensions") === null;
   if (!isValid) {
     socket.destroy();
     throw new Error("The handshake's response is invalid");
   }
   const hasWitnesses = header(WITNESS_HEADER.name) === WITNESS_HEADER.value;
-  const calls = new CallSocket(wireOf(socket, node), runtime, token, hasWitnesses);
+  const calls = new CallSocket(wireOf(socket, node), runtime, token, hasWitnesses, version);
   const onEnd = (): void => calls.onClosed(new Error("other side closed"));
   socket.on("data", (chunk: Uint8Array) => calls.onData(chunk));
   socket.on("error", (error: Error) => calls.onClosed(error));
@@ -86,7 +93,7 @@ function upgrade({ node, dispatcher, url, clusterId, token }: Handshake, key: st
   const path = url.slice(origin.length) + CALLS_PATH;
   const headers = {
     "sec-websocket-key": key,
-    "sec-websocket-protocol": CALLS_PROTOCOL,
+    "sec-websocket-protocol": `${CALLS_PROTOCOLS[2]}, ${CALLS_PROTOCOLS[1]}`,
     "sec-websocket-version": "13",
     "walraft-cluster": clusterId,
     [DIRECT_HEADER.name]: DIRECT_HEADER.value,

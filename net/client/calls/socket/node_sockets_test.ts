@@ -6,7 +6,7 @@ import process from "node:process";
 import { PassThrough } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { ManualRuntime } from "../../../../tests/support/manual_runtime.ts";
-import { CALLS_PROTOCOL } from "../../../common/call_messages.ts";
+import { CALLS_PROTOCOLS } from "../../../common/call_messages.ts";
 import { ACCEPT_SUFFIX } from "../../../common/websocket_frames.ts";
 import type { Dispatcher } from "../transport/pool_transport.ts";
 import type { NodeModules } from "./node_handshake.ts";
@@ -38,7 +38,7 @@ class Agent {
     handler.onRequestUpgrade(null, 101, {
       upgrade: "WebSocket",
       "sec-websocket-accept": accept.digest("base64"),
-      "sec-websocket-protocol": CALLS_PROTOCOL,
+      "sec-websocket-protocol": CALLS_PROTOCOLS[2],
       "walraft-direct": "1",
       ...this.response,
     }, socket);
@@ -83,6 +83,16 @@ Deno.test("a socket opens after four calls in quick succession, and the last cli
   equal(s.agent.sockets[0]!.writableEnded, false);
   other.close();
   deepStrictEqual([s.agent.sockets[0]!.writableEnded, s.agent.requests.length], [true, 1]);
+});
+
+Deno.test("a socket offers both versions, and uses the one that the node selects", async () => {
+  for (const version of [1, 2] as const) {
+    using s = open();
+    s.agent.response = { "sec-websocket-protocol": CALLS_PROTOCOLS[version] };
+    await s.call(2, true);
+    equal(s.agent.requests[0]!.headers["sec-websocket-protocol"], "walraft-calls2, walraft-calls1");
+    equal(Object(s.client.socketFor("http://a/p", s.clusterId, "secret", true)).version, version);
+  }
 });
 
 Deno.test("a socket that opens after close() is closed again", async () => {

@@ -1,22 +1,27 @@
 /** The statements that a node remembers for one socket, and the columns of their latest results. */
 import { CALL_LIMITS, type ResultFacts } from "../../../common/call_messages.ts";
 import type { Json, QueryParts } from "../attempt.ts";
+import { toRowObject } from "../../values/json_values.ts";
+import type { RowOptions } from "../../values/results.ts";
+import type { SqlValue } from "../../values/row_types.ts";
+import { ResultReader } from "./result_reader.ts";
 
 export type Statement = Pick<QueryParts, "sql" | "level" | "maxAgeMs">;
 
 /** The columns of a wider result are not kept, so that a socket's memory stays small. */
 const HEAD_LENGTH_MAX = 4_096;
 
-interface Columns {
-  readonly columns: readonly unknown[];
+/** The bytes before a result's rows, as Latin-1, and their values. */
+interface Head {
+  readonly text: string;
+  readonly columns: readonly string[];
   readonly types: readonly unknown[];
 }
 
 export class SentStatement {
   readonly number: number;
   readonly #level: string | undefined;
-  /** The JSON before the rows of the latest result, and its values. */
-  #head: (Columns & { readonly text: string }) | undefined;
+  #head: Head | undefined;
 
   constructor(number: number, level: string | undefined) {
     this.number = number;
@@ -24,32 +29,44 @@ export class SentStatement {
   }
 
   /**
-   * Returns the body that the query's HTTP response would have had. Unchanged columns are not parsed again, because
-   * they cost more than a row.
-   * @param fields the JSON of `columns`, `types` and `rows`, without braces
+   * Returns the body that the query's HTTP response would have had, but with `decodedRows` in their final form.
+   * @param fields the MessagePack of `columns`, `types` and `rows`, without a map's head
    */
-  toResponse(fields: string, { index, ageMs, timeMs }: ResultFacts): Json {
-    const head = this.#head;
-    const isKnown = head !== undefined && fields.slice(0, head.text.length) === head.text;
-    const whole: (Columns & Json) | undefined = isKnown ? undefined : JSON.parse(`{${fields}}`);
-    const { columns, types } = whole ?? head!;
-    if (whole !== undefined) this.#remember(whole);
-    return {
-      // The application may modify its result.
-      columns: columns.slice(),
-      types: types.slice(),
-      rows: whole === undefined ? JSON.parse(fields.slice(head!.text.length)) : whole.rows,
-      index,
-      level: this.#level ?? "linearizable",
-      age_ms: ageMs === Infinity ? undefined : ageMs,
-      time_ms: timeMs,
-    };
+  toResponse(fields: Uint8Array, facts: ResultFacts, options: RowOptions): Json {
+    const reader = new ResultReader(fields, options.integers === "bigint");
+    const { columns, types } = this.#readHead(reader);
+    const decodedRows = new Array<object>(reader.arrayLength());
+    const shared = options.rows === "arrays" ? undefined : new Array<SqlValue>(columns.length);
+    for (let at = 0; at < decodedRows.length; at++) {
+      const values = reader.values(reader.arrayLength(), shared);
+      decodedRows[at] = shared === undefined ? values : toRowObject(values, columns);
+    }
+    // The application may modify its result.
+    return this.withFacts({ columns: columns.slice(), types: types.slice(), decodedRows }, facts);
   }
 
-  /** A slice of the response would keep all of it in memory, so this encodes the head again. */
-  #remember({ columns, types }: Columns): void {
-    const text = `${JSON.stringify({ columns, types }).slice(1, -1)},"rows":`;
-    this.#head = text.length <= HEAD_LENGTH_MAX ? { text, columns, types } : undefined;
+  /** Adds the remaining fields of a query's response to `fields`. */
+  withFacts(fields: Record<string, unknown>, { index, ageMs, timeMs }: ResultFacts): Json {
+    fields.index = index;
+    fields.level = this.#level ?? "linearizable";
+    fields.age_ms = ageMs === Infinity ? undefined : ageMs;
+    fields.time_ms = timeMs;
+    return fields;
+  }
+
+  /** Unchanged columns are not decoded again, because they cost more than a row. */
+  #readHead(reader: ResultReader): Head {
+    const known = this.#head;
+    if (known !== undefined && reader.latin1(0, known.text.length) === known.text) {
+      reader.at = known.text.length;
+      return known;
+    }
+    const columns = reader.values(reader.field("columns")) as string[];
+    const types = reader.values(reader.field("types"));
+    if (reader.value() !== "rows") throw new Error("Expected the field rows");
+    const head = { text: reader.latin1(0, reader.at), columns, types };
+    this.#head = reader.at <= HEAD_LENGTH_MAX ? head : undefined;
+    return head;
   }
 }
 

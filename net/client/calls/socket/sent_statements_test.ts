@@ -1,4 +1,5 @@
 import { deepStrictEqual, equal, notEqual } from "node:assert/strict";
+import { encode } from "@msgpack/msgpack";
 import { SentStatements } from "./sent_statements.ts";
 
 const PLAIN = { sql: "SELECT 1", level: undefined, maxAgeMs: undefined };
@@ -17,9 +18,11 @@ Deno.test("toResponse() equals the parsed body, whether or not the columns are k
   for (const [at, name] of ["a", "a", "b", "b", "w".repeat(5_000), "a"].entries()) {
     const fields = { columns: [name], types: [null], rows: [[at]] };
     const facts = { index: at, ageMs: at === 0 ? Infinity : 2, timeMs: 3 };
-    const response = statement.toResponse(JSON.stringify(fields).slice(1, -1), facts);
+    const response = statement.toResponse(encode(fields).subarray(1), facts, { rows: "arrays" });
     deepStrictEqual(response, {
-      ...fields,
+      columns: fields.columns,
+      types: fields.types,
+      decodedRows: fields.rows,
       index: at,
       level: "stale",
       age_ms: at === 0 ? undefined : 2,

@@ -1,10 +1,10 @@
 /** Sends one attempt on a call socket, under the same rules as `sendAttempt`. */
 import { CARRIED_TARGET, type ResultFacts } from "../../../common/call_messages.ts";
-import { amended } from "../../walraft_error.ts";
+import { amended, isWalraftError } from "../../walraft_error.ts";
 import {
   type Attempt,
-  type BodyParser,
   type Call,
+  invalidResponse,
   type Json,
   outlastsPauses,
   type QueryParts,
@@ -13,7 +13,7 @@ import {
   toResponse,
   watchAttempt,
 } from "../attempt.ts";
-import { joinedText, responseTooLarge } from "../bounded_body.ts";
+import { joinedBytes, joinedText, responseTooLarge } from "../bounded_body.ts";
 import type { HttpReason } from "../call_trace.ts";
 import type { Runtime } from "../runtime.ts";
 import { onAbort } from "../signals.ts";
@@ -42,11 +42,13 @@ function isCarriedPath(path: string): boolean {
 
 /** Means that the node did not start the call. The caller sends it over HTTP, in its own asynchronous context. */
 export const UNSERVED: Json = {};
+/** Means that a query's result exceeded a limit as MessagePack. The caller sends it over HTTP, because JSON can be shorter. */
+export const OVERSIZED: Json = {};
 /** Means that a query's witness did not confirm it. The caller sends it again. */
 export const UNCONFIRMED: Json = {};
 
 /**
- * Resolves with the parsed response, `UNSERVED` or `UNCONFIRMED`. A call that the socket cannot take is sent over HTTP.
+ * Resolves with the parsed response, `UNSERVED`, `OVERSIZED` or `UNCONFIRMED`. A call that the socket cannot take is sent over HTTP.
  * @param check lets a linearizable query do without a read round
  * @throws WalraftError for every failure
  */
@@ -129,6 +131,11 @@ class SocketAttempt implements Waiter, CheckedRead {
     if (!(timeoutMs > 2 * TICK_MS)) this.onTick();
   }
 
+  /** Whether the node encodes the result as MessagePack. */
+  get #isPacked(): boolean {
+    return this.query !== undefined && this.#socket.version !== 1;
+  }
+
   onTick(): void {
     if (this.#stopWatching !== undefined || this.#hasEnded) return;
     const waitedMs = this.#runtime.nowMs() - this.#attempt.startMs;
@@ -145,21 +152,31 @@ class SocketAttempt implements Waiter, CheckedRead {
     this.#receivedBytes += bytes.length;
     if (this.#receivedBytes > answerBytesMax) {
       this.#socket.cancel(this);
+      if (this.#isPacked) return this.#giveBack(OVERSIZED);
       this.#whenConfirmed(() => this.#fail(undefined, responseTooLarge(answerBytesMax, status)));
     }
   }
 
   onResponse(status: number, bytes: Uint8Array): void {
-    this.#onLastPart(status, bytes, JSON);
+    this.#onLastPart(status, bytes, () => toResponse(this.#attempt, status, joinedText(this.#chunks)));
   }
 
   onResult(statement: SentStatement, facts: ResultFacts, fields: Uint8Array): void {
-    this.#onLastPart(200, fields, { parse: (text) => statement.toResponse(text, facts) });
+    this.#onLastPart(200, fields, () => {
+      if (!this.#isPacked) {
+        return statement.withFacts(toResponse(this.#attempt, 200, `{${joinedText(this.#chunks)}}`), facts);
+      }
+      try {
+        return statement.toResponse(joinedBytes(this.#chunks), facts, this.query!.options);
+      } catch (cause) {
+        throw invalidResponse(this.#attempt, 200, "is not a result", cause);
+      }
+    });
   }
 
-  #onLastPart(status: number, bytes: Uint8Array, parser: BodyParser): void {
+  #onLastPart(status: number, bytes: Uint8Array, decode: () => Json): void {
     this.onPart(status, bytes);
-    if (!this.#hasEnded && this.#held === undefined) this.#whenConfirmed(() => this.#deliver(status, parser));
+    if (!this.#hasEnded && this.#held === undefined) this.#whenConfirmed(() => this.#deliver(decode));
   }
 
   /** An error waits too, because a deposed leader can lack a table, for example. */
@@ -179,22 +196,26 @@ class SocketAttempt implements Waiter, CheckedRead {
     if (this.#hasEnded || this.#check === undefined) return;
     if (isConfirmed) return this.#held?.();
     if (this.#held === undefined) this.#socket.cancel(this);
-    this.#end();
-    this.#resolve(UNCONFIRMED);
+    this.#giveBack(UNCONFIRMED);
   }
 
-  #deliver(status: number, parser: BodyParser): void {
+  #deliver(decode: () => Json): void {
     this.#end();
     try {
-      this.#resolve(toResponse(this.#attempt, status, joinedText(this.#chunks), parser));
+      this.#resolve(decode());
     } catch (error) {
-      this.#reject(error);
+      if (this.#isPacked && exceedsBytes(error)) this.#resolve(OVERSIZED);
+      else this.#reject(error);
     }
   }
 
   onUnserved(): void {
+    this.#giveBack(UNSERVED);
+  }
+
+  #giveBack(reason: Json): void {
     this.#end();
-    this.#resolve(UNSERVED);
+    this.#resolve(reason);
   }
 
   onLost(error: Error): void {
@@ -225,4 +246,8 @@ class SocketAttempt implements Waiter, CheckedRead {
     this.#stopListening?.();
     this.#stopWatching?.();
   }
+}
+
+function exceedsBytes(error: unknown): boolean {
+  return isWalraftError(error, "result_too_large") && error.details.limit?.name !== "result_rows";
 }

@@ -6,10 +6,12 @@ import { LIMITS } from "../../../../core/base/limits.ts";
 import type { CancelSignal } from "../../../../core/base/ports.ts";
 import {
   CALL_LIMITS,
+  type CallsVersion,
   CARRIED_TARGET,
   type Entry,
   EntryKind,
   type QuestionKind,
+  versionIn,
 } from "../../../common/call_messages.ts";
 import { InvalidMessage } from "../../../common/websocket_frames.ts";
 import type { HttpRequest, OfferedWitness, QueryGroup, RepeatedQuery } from "../http_message.ts";
@@ -77,6 +79,7 @@ export class CarriedRequest extends Abort implements HttpRequest {
 
 /** Its methods throw InvalidMessage. */
 export class CallReader {
+  readonly #version: CallsVersion;
   #headers: ReadonlyMap<string, string>;
   /** Consecutive calls usually have the same target, which is then parsed only once. */
   #target: Target | undefined;
@@ -89,6 +92,7 @@ export class CallReader {
   constructor(handshake: Pick<HttpRequest, "headers">) {
     const inherited = [...handshake.headers].filter(([name]) => INHERITED_HEADERS.includes(name));
     this.#headers = new Map(inherited).set("content-type", "application/json");
+    this.#version = versionIn(handshake.headers.get("sec-websocket-protocol")) ?? 1;
   }
 
   /** Call this before reading the entries of a message. */
@@ -171,7 +175,8 @@ export class CallReader {
       throw new InvalidMessage("a query is malformed");
     }
     const timeoutMs = numberOf(message, targetEnd + 1, timeoutEnd);
-    const repeated = { statement, params, timeoutMs, group: this.#group, witness };
+    const format = this.#version === 1 ? "json" : "msgpack";
+    const repeated: RepeatedQuery = { statement, params, timeoutMs, format, group: this.#group, witness };
     return new CarriedRequest(id, target, this.#headers, repeated, nowMs);
   }
 

@@ -8,7 +8,7 @@ import {
 } from "../../../../tests/support/http_fixture.ts";
 import { EntryLog, messageOf } from "../../../../tests/support/memory_sockets.ts";
 import { advanceUntil, within } from "../../../../tests/support/waits.ts";
-import { CALLS_PATH, CALLS_PROTOCOL, EntryKind } from "../../../common/call_messages.ts";
+import { CALLS_PATH, CALLS_PROTOCOLS, EntryKind } from "../../../common/call_messages.ts";
 
 const HEADERS = {
   upgrade: "websocket",
@@ -16,7 +16,7 @@ const HEADERS = {
   authorization: "Bearer the-admin",
   // The example of RFC 6455, 1.3.
   "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==",
-  "sec-websocket-protocol": `walraft-calls9, ${CALLS_PROTOCOL}`,
+  "sec-websocket-protocol": `walraft-calls9, ${CALLS_PROTOCOLS[2]}`,
   "sec-websocket-version": "13",
   "walraft-direct": "1",
 };
@@ -29,13 +29,22 @@ Deno.test("the handshake is accepted from an allowed origin, and reports a proxy
   const names = ["sec-websocket-accept", "sec-websocket-protocol", "walraft-direct"];
   deepStrictEqual(
     [status, ...names.map((name) => headerOf(response, name))],
-    [101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", CALLS_PROTOCOL, "1"],
+    [101, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", CALLS_PROTOCOLS[2], "1"],
   );
   const proxied = await send(fixture, handshake({ "x-real-ip": "192.0.2.1" }));
   equal(headerOf(proxied.response, "walraft-direct"), undefined);
   const { "walraft-direct": _, ...headers } = HEADERS;
   const rewritten = await send(fixture, { target: CALLS_PATH, headers });
   deepStrictEqual([rewritten.status, headerOf(rewritten.response, "walraft-direct")], [101, undefined]);
+});
+
+Deno.test("the handshake selects the newest version that the client offers", async () => {
+  const selected = { "walraft-calls1": "walraft-calls1", "walraft-calls1,walraft-calls2": "walraft-calls2" };
+  for (const [offered, expected] of Object.entries(selected)) {
+    const request = handshake({ "sec-websocket-protocol": offered });
+    const { response } = await send(appFixture({ token: "the-admin" }), request);
+    equal(headerOf(response, "sec-websocket-protocol"), expected);
+  }
 });
 
 Deno.test("the handshake is rejected like any other request", async () => {
@@ -62,7 +71,7 @@ Deno.test("the handshake is rejected like any other request", async () => {
 
 Deno.test("a stock WebSocket client makes a call, which counts as a request, and is told when the node stops", async () => {
   const { server, metrics, clock, close } = serverFixture();
-  const socket = new WebSocket(`ws://127.0.0.1:${server.port}${CALLS_PATH}`, CALLS_PROTOCOL);
+  const socket = new WebSocket(`ws://127.0.0.1:${server.port}${CALLS_PATH}`, CALLS_PROTOCOLS[2]);
   socket.binaryType = "arraybuffer";
   const next = (type: string) =>
     within(new Promise<unknown>((resolve) => socket.addEventListener(type, resolve, { once: true })), type);

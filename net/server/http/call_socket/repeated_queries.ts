@@ -172,7 +172,7 @@ export class RepeatedQueries {
         maxAgeMs: statement.max_age_ms,
         asOf: statement.asOf,
         timeoutMs,
-        format: "json",
+        format: request.repeated!.format,
         rowShape: statement.rows,
         signal: request.signal,
       });

@@ -7,10 +7,10 @@ import { manualRuntime } from "../../../../tests/support/client_cluster.ts";
 import { socketPair } from "../../../../tests/support/memory_sockets.ts";
 import { NodeCluster } from "../../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../../tests/support/open_access.ts";
-import { Client } from "../../../client/client.ts";
+import { Client, type ClientOptions } from "../../../client/client.ts";
 import type { Database } from "../../../client/database.ts";
 import type { WalraftError } from "../../../client/walraft_error.ts";
-import { CALL_LIMITS } from "../../../common/call_messages.ts";
+import { CALL_LIMITS, type CallsVersion } from "../../../common/call_messages.ts";
 import { fetchFrom } from "../../../embedded/app_fetch.ts";
 import { QueryRequestBody } from "../../api/schemas.ts";
 import { createApp } from "../app.ts";
@@ -20,7 +20,7 @@ const ADMIN = "an-admin-token-that-is-long-enough";
 const LAST = "SELECT id AS n FROM t ORDER BY id DESC LIMIT 1";
 
 /** Returns a node's application, with a client for each transport. */
-function serve(cluster: NodeCluster, id: number) {
+function serve(cluster: NodeCluster, id: number, version: CallsVersion = 2) {
   const { clock } = cluster.network;
   const node = cluster.node(id);
   const seen = { rounds: 0, queries: [] as QueryRequest[] };
@@ -31,12 +31,12 @@ function serve(cluster: NodeCluster, id: number) {
   const metrics = new HttpMetrics();
   const app = createApp({ clock, metrics, version: "test", access: openAccess(watched, clock, ADMIN) });
   const runtime = manualRuntime(clock, fetchFrom(app));
-  const { client: shared } = socketPair(runtime, { handle: app, metrics });
+  const { client: shared } = socketPair(runtime, { handle: app, metrics }, undefined, false, version);
   const callSockets = { socketFor: () => shared, close() {} };
-  const connect = (socket: boolean, token = ADMIN) =>
+  const connect = (socket: boolean, token = ADMIN, options: ClientOptions = {}) =>
     new Client(
       "http://127.0.0.1",
-      { socket, token, discover: false, attemptsMax: 1 },
+      { socket, token, discover: false, attemptsMax: 1, ...options },
       { ...runtime, callSockets },
     );
   return { app, seen, metrics, connect, db: connect(true).database("main") };
@@ -76,6 +76,7 @@ const QUERIES: readonly Parameters<Database["query"]>[] = [
   ["SELECT length(?)", ["x".repeat(16_000)]],
   ["SELECT length(?)", ["é".repeat(9_000)]],
   ["SELECT zeroblob(?)", [40_000]],
+  ["SELECT format('%.*c', ?, 'я') AS a, 9e999, CAST(x'e282' AS TEXT) FROM t", [50_000]],
   [`SELECT 1 /* ${"\u0001".repeat(4_000)} */`],
   [`SELECT 2 /* ${"\u0001".repeat(14_000)} */`],
   ...[16_310, 16_330, 16_350].map((length) => ["SELECT format('%.*c', ?, 'x') AS a", [length]]),
@@ -98,8 +99,8 @@ Deno.test(
     const reader = await admin.createToken({ grants: [{ database: "main", right: "read" }] });
     const other = await admin.createToken({ grants: [{ database: "other", right: "read" }] });
     for (const id of [cluster.leaderId, cluster.leaderId % 3 + 1]) {
-      const run = async (socket: boolean) => {
-        const { connect, metrics } = serve(cluster, id);
+      const run = async (socket: boolean, version?: CallsVersion) => {
+        const { connect, metrics } = serve(cluster, id, version);
         const outcomes = [];
         for (const token of [ADMIN, reader.token, other.token, "wrong", reader.token]) {
           const [main, missing] = ["main", "other"].map((name) => connect(socket, token).database(name));
@@ -113,10 +114,33 @@ Deno.test(
           open: totals.inFlight,
         };
       };
-      deepStrictEqual(await run(true), await run(false));
+      const expected = await run(false);
+      for (const version of [1, 2] as const) deepStrictEqual(await run(true, version), expected);
     }
   }),
 );
+
+Deno.test("a size limit rejects a result on the socket only if it does over HTTP", async () => {
+  // This limit applies only to executors, so the results must be too large to run inline.
+  const cluster = await NodeCluster.start(1, { limits: { resultBytesMax: 500_000 } });
+  await cluster.execute("CREATE TABLE t (v)");
+  const { connect } = serve(cluster, 1);
+  // A row takes 6 bytes as JSON, and 10 as MessagePack.
+  const sql =
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) SELECT 0.5 FROM n";
+  const run = (count: number, answerBytesMax: number): Promise<unknown[]> => {
+    const seen: unknown[] = [];
+    const db = connect(true, ADMIN, { answerBytesMax, onCall: ({ httpReason }) => seen.push(httpReason) });
+    return cluster.finish(db.database("main").query(sql, [count]))
+      .then(({ rows }) => [rows.length, ...seen], ({ message }) => [/\d+ bytes/.exec(message)?.[0]]);
+  };
+  deepStrictEqual(await run(45_000, 1e6), [45_000, undefined]);
+  deepStrictEqual(await run(75_000, 1e6), [75_000, "size"]);
+  deepStrictEqual(await run(100_000, 1e6), ["500000 bytes"]);
+  deepStrictEqual(await run(90, 700), [90, "size"]);
+  deepStrictEqual(await run(90, 500), ["500 bytes"]);
+  await cluster.close();
+});
 
 Deno.test(
   "the linearizable queries of a message share one round, and other queries do not wait for it",
@@ -259,7 +283,7 @@ Deno.test(
         ...{ version: "1.1", method: "POST", path: "/v1/databases/main/query", query: "" },
         headers: new Map([["authorization", `Bearer ${ADMIN}`], ["walraft-cluster", clusterId]]),
         body,
-        repeated: { statement, params, timeoutMs, group: { isAlone: true, respond() {} } },
+        repeated: { statement, params, timeoutMs, format: "json", group: { isAlone: true, respond() {} } },
         signal: new Abort(),
       });
       return response.status;

@@ -86,9 +86,9 @@ export class ResponseQueue {
     const { id } = request;
     const body = given as Body;
     const kind = facts === undefined ? EntryKind.response : EntryKind.result;
-    const length = bodyLength(body) + (facts === undefined ? 0 : RESULT_FACTS_BYTES);
+    const length = bodyLength(body);
     const response = { kind, id, status, body, length, committedMs, facts };
-    if (length <= SHORT_BYTES_MAX || facts !== undefined) return this.#addShort(response);
+    if (length <= SHORT_BYTES_MAX) return this.#addShort(response);
     const chunks = body.map((part) => typeof part === "string" ? ASCII.encode(part) : part);
     const database = chargedDatabase(request);
     this.#long.set(id, { ...response, body: chunks.reverse(), database });
@@ -114,7 +114,7 @@ export class ResponseQueue {
     const [long] = this.#long.values();
     if (long !== undefined) entries.push(this.#takePart(long));
     let end = FRAME_HEAD_BYTES_MAX;
-    const bytes = pooledBytes(entries.reduce((sum, { length }) => sum + ENTRY_HEAD_BYTES + length, end));
+    const bytes = pooledBytes(entries.reduce((sum, entry) => sum + sizeOf(entry), end));
     const view = viewOf(bytes);
     for (const { kind, id, status, body, committedMs, facts } of entries) {
       const start = end + ENTRY_HEAD_BYTES;
@@ -128,7 +128,7 @@ export class ResponseQueue {
 
   #addShort(entry: Outgoing): void {
     this.#short.push(entry);
-    this.#countShort(ENTRY_HEAD_BYTES + entry.length);
+    this.#countShort(sizeOf(entry));
   }
 
   #countShort(bytes: number): void {
@@ -139,7 +139,7 @@ export class ResponseQueue {
   #takeShort(): Outgoing[] {
     let [count, bytes] = [0, 0];
     while (count < this.#short.length && bytes < SHORT_TOTAL_BYTES) {
-      bytes += ENTRY_HEAD_BYTES + this.#short[count++]!.length;
+      bytes += sizeOf(this.#short[count++]!);
     }
     this.#countShort(-bytes);
     return this.#short.splice(0, count);
@@ -162,6 +162,10 @@ export class ResponseQueue {
     this.#long.set(id, response);
     return { kind: EntryKind.part, id, status: response.status, body, length };
   }
+}
+
+function sizeOf({ length, facts }: Outgoing): number {
+  return ENTRY_HEAD_BYTES + (facts === undefined ? 0 : RESULT_FACTS_BYTES) + length;
 }
 
 /** Returns the position after the body. */

@@ -67,7 +67,9 @@ function respond(exchange: Exchange, request: QueryRequest, response: QueryRespo
   );
   if (rejection !== undefined) throw rejection;
   const { fields: { bytes }, index } = response;
-  if (exchange.request.repeated !== undefined && bytes.length <= SHORT_BYTES_MAX) {
+  const { repeated } = exchange.request;
+  // In version 1 of the call socket, a result has no parts.
+  if (repeated?.format === request.format && (request.format !== "json" || bytes.length <= SHORT_BYTES_MAX)) {
     const facts = { index, ageMs: response.ageMs, timeMs: exchange.elapsedMs };
     return { status: 200, headers: [], body: [bytes], facts };
   }

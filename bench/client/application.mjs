@@ -6,6 +6,7 @@ import { createInterface } from "node:readline";
 import { Kysely, PostgresDialect } from "kysely";
 import { checkout, SHOP_SCHEMA, shopInvariants } from "./checkout.mjs";
 import { BLOG_SCHEMA, page } from "./page.mjs";
+import { posts, POSTS_SCHEMA } from "./posts.mjs";
 
 const ROWS = 50_000;
 const SCHEMA = [
@@ -14,6 +15,7 @@ const SCHEMA = [
     SELECT i, concat('User ', i), concat('user', i, '@example.com'), 1000 FROM n`,
   "CREATE TABLE entry (id INTEGER PRIMARY KEY, account INTEGER, note TEXT)",
   "CREATE INDEX entry_account ON entry (account)",
+  ...POSTS_SCHEMA,
 ];
 const SELECT = "SELECT id, name, email, balance FROM account";
 const INSERT = "INSERT INTO entry (account, note) VALUES (?, ?)";
@@ -52,6 +54,9 @@ const WORKLOADS = {
     return results[3].rows[0].id === id;
   },
   page,
+  "posts-20": posts(20),
+  "posts-100": posts(100),
+  "posts-1000": posts(1_000),
   checkout,
   "checkout-trigger": (db, id) => checkout(db, id, { hasTrigger: true }),
   "checkout-pauses": (db, id) => checkout(db, id, { pauseMs: 1 }),
@@ -97,7 +102,8 @@ const DRIVERS = {
     });
     return adapt(createPool(url));
   },
-  async postgres({ url }) {
+  /** With a token, it uses TLS and the tables that the application without one created. */
+  async postgres({ url, token }) {
     const { default: postgres } = await import("postgres");
     const templates = {};
     const templateOf = (text) => templates[text] ??= Object.assign(text.split("?"), { raw: text.split("?") });
@@ -113,9 +119,14 @@ const DRIVERS = {
         return { results: all.map((rows) => ({ rows })) };
       },
     });
-    const sql = postgres(url);
-    for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));
-    for (const text of [...SHOP_SCHEMA.postgres, ...BLOG_SCHEMA, "VACUUM ANALYZE"]) await sql.unsafe(text);
+    // postgres.js verifies a certificate only against a host name.
+    const sql = token === undefined
+      ? postgres(url)
+      : postgres(url.replace("127.0.0.1", "localhost"), { password: token, ssl: "verify-full" });
+    if (token === undefined) {
+      for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));
+      for (const text of [...SHOP_SCHEMA.postgres, ...BLOG_SCHEMA, "VACUUM ANALYZE"]) await sql.unsafe(text);
+    }
     const kysely = new Kysely({ dialect: new PostgresDialect({ pool: asPgPool(sql) }) });
     const kyselyTransaction = (work) => kysely.transaction().execute(work);
     return { ...adapt(sql), dialect: "postgres", kyselyTransaction };

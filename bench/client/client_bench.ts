@@ -5,10 +5,11 @@
  *     [--node PROGRAM] [--only PATTERN] [--rounds 11] [--seconds 0.5] [--warmup 20] [--delay MS]
  *
  * `--only` selects rows by `WORKLOAD/CALLS/DRIVER`, such as `read/64/tls`. The drivers are `client`, `tls` (the client
- * with TLS and a token), `secret` (the client, on a cluster with a secret), `concurrent` (the client with concurrent
- * transactions) and `mysql2`. `--before` takes a source directory or a packed npm package, and so does `--after`, which
- * defaults to this directory. `--warmup` limits each system's warm-up, in seconds. A ratio is the median and the
- * quartiles of the rounds' ratios. The run fails if a workload breaks one of the application's invariants.
+ * with TLS and a token, next to PostgreSQL with TLS and a password), `secret` (the client, on a cluster with a secret),
+ * `concurrent` (the client with concurrent transactions) and `mysql2`. `--before` takes a source directory or a packed
+ * npm package, and so does `--after`, which defaults to this directory. `--warmup` limits each system's warm-up, in
+ * seconds. A ratio is the median and the quartiles of the rounds' ratios. The run fails if a workload breaks one of the
+ * application's invariants.
  * `--delay` adds that round-trip time, of at least 2 ms, to the links of walraft's client and to those between nodes.
  */
 import { execFileSync } from "node:child_process";
@@ -28,12 +29,14 @@ import { WARM_UP_SECONDS_MAX, warmUp } from "../support/warm_up.ts";
 import { installProject } from "./install_project.ts";
 import { LEADER_HEAD, leaderCells, type LeaderUsage, leaderUsage, usageSince } from "./leader_usage.ts";
 
-const FILES = ["application.mjs", "checkout.mjs", "page.mjs"];
+const FILES = ["application.mjs", "checkout.mjs", "page.mjs", "posts.mjs"];
 const PACKAGES = ["kysely@0.29.10", "mysql2@3.27.0", "postgres@4.4.0"];
 /** A writer stays in an executor for a while after a large batch, so single calls are measured first. */
 const LOADS = [
   ...[1, 64].flatMap((calls) =>
-    ["read", "page", "rows", "insert", "transaction"].map((workload) => ({ workload, calls }))
+    ["read", "page", "posts-20", "posts-100", "posts-1000", "rows", "insert", "transaction"].map((
+      workload,
+    ) => ({ workload, calls }))
   ),
   ...["", "-pauses", "-delay", "-trigger"].map((variant) => ({ workload: `checkout${variant}`, calls: 64 })),
   { workload: "batch", calls: 64 },
@@ -77,7 +80,7 @@ interface Application {
 
 interface System extends Application {
   readonly name: "walraft" | "walraft before" | "PostgreSQL";
-  readonly driver: Driver | "postgres.js";
+  readonly driver: Driver | ReturnType<typeof peerOf>;
 }
 
 const { values: options } = parseArgs({
@@ -100,6 +103,11 @@ function driversFor({ workload, calls }: Load): Driver[] {
   return (Object.keys(DRIVERS) as Driver[]).filter((driver) =>
     DRIVERS[driver].test(workload) && new RegExp(options.only).test(`${workload}/${calls}/${driver}`)
   );
+}
+
+/** Returns the PostgreSQL driver with which a driver is compared. */
+function peerOf(driver: string): "postgres.js" | "postgres.js-tls" {
+  return driver === "tls" ? "postgres.js-tls" : "postgres.js";
 }
 
 /** Returns a port that reaches `port` with the delay. */
@@ -190,13 +198,15 @@ async function startSystems(): Promise<System[]> {
   if (before !== undefined) systems.push(...await startWalraft("walraft before", before));
   if (options.postgres !== undefined) {
     const servers = stack.use(await ServerProcesses.open("postgres"));
-    const url = await startPostgres(servers, options.postgres);
-    const application = await startApplication(project, {
-      driver: "postgres",
-      url,
-      processIds: servers.processIds,
+    const password = crypto.randomUUID();
+    const url = await startPostgres(servers, options.postgres, 2, {
+      ...await authority.sign("node"),
+      password,
     });
-    systems.push({ name: "PostgreSQL", driver: "postgres.js", ...application });
+    for (const [driver, token] of [["postgres.js", undefined], ["postgres.js-tls", password]] as const) {
+      const server = { driver: "postgres", url, token, processIds: servers.processIds } as const;
+      systems.push({ name: "PostgreSQL", driver, ...await startApplication(project, server) });
+    }
   }
   return systems;
 }
@@ -226,8 +236,10 @@ async function compare(systems: readonly System[], load: Load): Promise<string[]
     }
   }
   for (const { checkInvariants } of systems) await checkInvariants();
-  const postgres = results.find(({ name }) => name === "PostgreSQL");
   return results.map(({ name, driver, rounds }, at) => {
+    const postgres = name === "PostgreSQL"
+      ? undefined
+      : results.find((other) => other.driver === peerOf(driver));
     const before = results.find((other) => other.name === "walraft before" && other.driver === driver);
     const median = (figure: Exclude<keyof Round, "leader">): string =>
       whole(quantile(rounds.map((each) => each[figure]), 0.5));
@@ -269,7 +281,9 @@ const rows: string[][] = [];
 for (const load of LOADS) {
   const drivers = driversFor(load);
   if (drivers.length === 0) continue;
-  const wanted = systems.filter(({ driver }) => driver === "postgres.js" || drivers.includes(driver));
+  const wanted = systems.filter(({ driver }) =>
+    drivers.some((each) => driver === each || driver === peerOf(each))
+  );
   const measured = await compare(wanted, load);
   for (const row of measured) console.error(row.join(" | "));
   rows.push(...measured);

@@ -53,20 +53,26 @@ export class PacketWriter extends OutputBuffer {
     this.#littleEndian(value, 4);
   }
 
-  i64(value: bigint): void {
-    this.#littleEndian(Number(BigInt.asUintN(32, value)), 4);
-    this.#littleEndian(Number(BigInt.asUintN(32, value >> 32n)), 4);
+  /** The value is a bigint or a safe integer. */
+  i64(value: number | bigint): void {
+    this.reserve(8);
+    if (typeof value === "bigint") this.view.setBigInt64(this.length, value, true);
+    else {
+      this.view.setUint32(this.length, value >>> 0, true);
+      this.view.setInt32(this.length + 4, Math.floor(value / 2 ** 32), true);
+    }
+    this.length += 8;
   }
 
   f32(value: number): void {
     this.reserve(4);
-    new DataView(this.bytes.buffer).setFloat32(this.length, value, true);
+    this.view.setFloat32(this.length, value, true);
     this.length += 4;
   }
 
   f64(value: number): void {
     this.reserve(8);
-    new DataView(this.bytes.buffer).setFloat64(this.length, value, true);
+    this.view.setFloat64(this.length, value, true);
     this.length += 8;
   }
 

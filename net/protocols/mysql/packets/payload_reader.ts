@@ -1,6 +1,9 @@
 import { MysqlFailure } from "../failure.ts";
 
 const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
+/** A double holds this many digits exactly, so one division gives the nearest double to such a decimal. */
+const EXACT_DIGITS_MAX = 15;
+const [ZERO, POINT, MINUS] = [0x30, 0x2e, 0x2d];
 
 /** Reads the fields of one payload. Reading past the end throws. */
 export class PayloadReader {
@@ -54,6 +57,37 @@ export class PayloadReader {
 
   counted(): Uint8Array {
     return this.bytes(this.count());
+  }
+
+  /** Reads a length-encoded string as a number. */
+  number(): number {
+    return this.#shortDecimal() ?? Number(UTF8.decode(this.counted()));
+  }
+
+  /** Reads a length-encoded string as an integer. A long one is returned as a bigint. */
+  integer(): number | bigint {
+    return this.#shortDecimal() ?? BigInt(UTF8.decode(this.counted()));
+  }
+
+  /** Parses a short decimal in place, because decoding it takes much longer. Consumes nothing if it is not one. */
+  #shortDecimal(): number | undefined {
+    const bytes = this.#bytes;
+    const length = bytes[this.#position]!;
+    if (!(length <= EXACT_DIGITS_MAX)) return undefined;
+    const start = this.#position + 1;
+    const isNegative = length > 0 && bytes[start] === MINUS;
+    let digits = 0;
+    let divisor = 0;
+    for (let at = isNegative ? start + 1 : start; at < start + length; at += 1) {
+      const digit = bytes[at]! - ZERO;
+      if (digit >= 0 && digit <= 9) {
+        digits = digits * 10 + digit;
+        divisor *= 10;
+      } else if (bytes[at] === POINT && divisor === 0) divisor = 1;
+      else return undefined;
+    }
+    this.#position = start + length;
+    return (isNegative ? -digits : digits) / (divisor || 1);
   }
 
   /** Reads a NUL-terminated string. */

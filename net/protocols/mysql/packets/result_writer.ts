@@ -171,6 +171,17 @@ export class MysqlResultWriter implements ResultWriter {
     this.#rows.counted(text);
   }
 
+  textAt(bytes: Uint8Array, start: number, end: number): void {
+    const rows = this.#rows;
+    const mark = rows.length;
+    if (this.#declared[this.#column]?.holds === undefined) {
+      rows.count(end - start);
+      if (rows.tryUtf8(bytes, start, end)) return this.#saw(Seen.text);
+      rows.length = mark;
+    }
+    this.text(bytes.subarray(start, end));
+  }
+
   blob(bytes: Uint8Array): void {
     this.#saw(Seen.blob);
     this.#rows.counted(bytes);
@@ -253,32 +264,31 @@ export function writeBinaryRow(
       return;
     }
     reader.back(1);
-    const value = reader.counted();
     switch (type) {
       case ColumnType.tiny:
-        return writer.byte(Number(ASCII.decode(value)) & 0xff);
+        return writer.byte(reader.number() & 0xff);
       case ColumnType.short:
       case ColumnType.year:
-        return writer.u16(Number(ASCII.decode(value)) & 0xffff);
+        return writer.u16(reader.number() & 0xffff);
       case ColumnType.middle:
       case ColumnType.long:
-        return writer.u32(Number(ASCII.decode(value)) >>> 0);
+        return writer.u32(reader.number() >>> 0);
       case ColumnType.time:
-        return writeTime(writer, ASCII.decode(value));
+        return writeTime(writer, ASCII.decode(reader.counted()));
       case ColumnType.longLong:
-        return writer.i64(BigInt(ASCII.decode(value)));
+        return writer.i64(reader.integer());
       case ColumnType.bit:
-        return writeBits(writer, ASCII.decode(value), bytesMax);
+        return writeBits(writer, ASCII.decode(reader.counted()), bytesMax);
       case ColumnType.float:
-        return writer.f32(Number(ASCII.decode(value)));
+        return writer.f32(reader.number());
       case ColumnType.double:
-        return writer.f64(Number(ASCII.decode(value)));
+        return writer.f64(reader.number());
       case ColumnType.date:
       case ColumnType.dateTime:
       case ColumnType.timestamp:
-        return writeDateTime(writer, ASCII.decode(value));
+        return writeDateTime(writer, ASCII.decode(reader.counted()));
       default:
-        return writer.counted(value);
+        return writer.counted(reader.counted());
     }
   });
 }

@@ -1,6 +1,6 @@
 /** Tests a node whose requests are spread over many small databases. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
-import { metric, NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
+import { metric, NO_INLINE_WORK, NodeCluster, type NodeTuning } from "../support/node_cluster.ts";
 import { SOURCES_WITH_FILES_MAX } from "../../core/executor/process/executor_core.ts";
 import { TURN_MS_MAX } from "../../core/executor/inline/turn_budget.ts";
 import { INSTANCE_BYTES, type InstancePool } from "../../core/sql/instance_pool.ts";
@@ -163,7 +163,7 @@ Deno.test("when a write crashes SQLite, the other writes of its batch succeed ex
 });
 
 Deno.test("when an executor dies in a group of writes, only the deadly write fails and the others run once", async () => {
-  await using tenants = await Tenants.start(12);
+  await using tenants = await Tenants.start(12, { inline: NO_INLINE_WORK });
   const { cluster } = tenants;
   const sql = "UPDATE t SET n = n + length(?) WHERE id = 1";
   const write = (database: string, text: string) =>

@@ -1,5 +1,5 @@
 /** Runs generated scripts through entry points, and shrinks and groups the failures. */
-import { WireNode } from "../dqlite/wire_node.ts";
+import { type InlineOptions, WireNode } from "../dqlite/wire_node.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { adapt, ENTRIES, type EntryName } from "./entries.ts";
 import { generateScript } from "./generate.ts";
@@ -14,6 +14,8 @@ const SCRIPTS_PER_NODE = 200;
 const REMOVED_LINES = [4, 2, 1] as const;
 
 export interface Options {
+  /** Chooses between the main thread and the executors. By default, the node decides. */
+  readonly inline?: InlineOptions;
   readonly seed: number;
   readonly scripts: number;
   readonly only: readonly EntryName[];
@@ -39,13 +41,10 @@ export async function compare(options: Options): Promise<Report> {
   const symptoms = new Map<string, number>();
   const examples: (Example & { entry: EntryName })[] = [];
   for (let left = options.scripts; left > 0; left -= SCRIPTS_PER_NODE) {
-    await using inline = new ScriptNode(await WireNode.start({}, "sqlite-wasm", { isEager: true }));
-    await using plain = new ScriptNode(await WireNode.start({}, "sqlite-wasm", { isOff: true }));
-    for (const node of [inline, plain]) await node.create();
+    await using node = new ScriptNode(await WireNode.start({}, "sqlite-wasm", options.inline));
+    await node.create();
     for (let i = 0; i < Math.min(left, SCRIPTS_PER_NODE); i++) {
       const script = generateScript(random);
-      // Every entry point gets scripts for the main thread and for executors, also with `spread`.
-      const node = Math.floor(i / (options.spread ? options.only.length : 1)) % 2 === 0 ? inline : plain;
       for (const entry of options.spread ? [options.only[(left - i) % options.only.length]!] : options.only) {
         const verdict = await check(node, entry, script);
         counts[entry] ??= { equal: 0, documented: 0, undecided: 0, failed: 0 };

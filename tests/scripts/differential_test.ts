@@ -4,10 +4,24 @@ import { ENTRY_NAMES } from "./entries.ts";
 import { Reference } from "./reference.ts";
 import { judge } from "./verdict.ts";
 
-Deno.test("every entry point runs generated scripts as SQLite does", async () => {
-  const { failures } = await compare({ seed: 1, scripts: 200, only: ENTRY_NAMES, spread: true, shrink: 1 });
-  deepStrictEqual(failures, []);
-});
+for (
+  const [place, seed, inline] of [
+    ["inline", 1, { isEager: true }],
+    ["in executors", 2, { isOff: true }],
+  ] as const
+) {
+  Deno.test(`every entry point runs generated scripts as SQLite does, ${place}`, async () => {
+    const { failures } = await compare({
+      seed,
+      scripts: 120,
+      only: ENTRY_NAMES,
+      spread: true,
+      shrink: 1,
+      inline,
+    });
+    deepStrictEqual(failures, []);
+  });
+}
 
 Deno.test("judge() accepts neither an unrelated error nor lost rows", () => {
   using reference = new Reference(false);

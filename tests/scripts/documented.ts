@@ -40,6 +40,11 @@ export const DIFFERENCES: readonly Difference[] = [
   { entries: [...MIGRATIONS, "load-new", ...REQUESTS], isAtomic: true },
   // http-api.md and other-protocols.md: a request cannot control its transaction.
   { entries: REQUESTS, rejects: ({ sql }, message) => CONTROL.test(sql) && /transaction/i.test(message) },
+  // sqlite.md: a request cannot read a counter that it has not set.
+  {
+    entries: REQUESTS,
+    rejects: ({ sql }, message) => /changes\(|last_insert_rowid\(/.test(sql) && /has no value/.test(message),
+  },
   // import-export.md and `load --help`: BEGIN and COMMIT are ignored, and ROLLBACK is an error.
   {
     entries: [...MIGRATIONS, "load-existing"],

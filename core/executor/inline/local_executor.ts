@@ -9,7 +9,9 @@ import type { WriteJob } from "../../sql/writer/writer_session.ts";
 import {
   beginsTransaction,
   type MessageToExecutor,
+  type TransactionMessage,
   type TransactionResults,
+  type WriteMessage,
   type WriteResults,
 } from "../messages.ts";
 import type { StatementStatistics } from "../monitoring/statement_statistics.ts";
@@ -61,7 +63,7 @@ export interface LocalExecutorOptions extends InlineWorkOptions {
   readonly onResults: (results: WriteResults | TransactionResults) => void;
   /** See `WriterClosed`. */
   readonly onWriterClosed: (jobId: number) => void;
-  /** Called when writes that had to wait for the next turn may run. */
+  /** Called when writes that had to wait for the next turn, or for another session to open, may run. */
   readonly onNextTurn: () => void;
 }
 
@@ -101,6 +103,7 @@ export class LocalExecutor implements Executor {
   #core: ExecutorCore | undefined;
   #isLoading = false;
   #isStopped = false;
+  #isOpeningWriter = false;
   /** When the last session finished opening. */
   #openedMs: Milliseconds = -Infinity;
   /** Whether the latest batch or step wasted time. */
@@ -155,12 +158,26 @@ export class LocalExecutor implements Executor {
 
   post(message: MessageToExecutor): void {
     if (message.kind !== "write" && message.kind !== "transaction") return void this.#core?.handle(message);
+    if (message.isNew) return void this.#openWriter(message);
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
-    if (message.isNew) return void this.#chargeOpening(beganMs, this.#core?.handle(message));
     this.#hasWriteWasted = false;
     void this.#core?.handle(message);
     this.turn.spend(clock.nowMs() - beganMs, this.#hasWriteWasted);
+  }
+
+  /**
+   * Writers open one at a time. If their steps alternated on a full thread, each would swap the others out, or close
+   * them before their first use. A writer with many updates takes several turns, so no other waits for it.
+   */
+  async #openWriter(message: WriteMessage | TransactionMessage): Promise<void> {
+    const { clock, onNextTurn } = this.#options;
+    const isAwaited = message.updates.length === 1;
+    if (isAwaited) this.#isOpeningWriter = true;
+    await this.#chargeOpening(clock.nowMs(), this.#core?.handle(message));
+    if (!isAwaited) return;
+    this.#isOpeningWriter = false;
+    onNextTurn();
   }
 
   /** Sessions that open in the same turn take turns, so each is charged only for the time since the last one opened. */
@@ -317,6 +334,11 @@ export class LocalExecutor implements Executor {
   /** Returns this thread's slot, or undefined if writes must wait for the next turn. */
   get slotInTurn(): ExecutorSlot | undefined {
     return this.turn.isSpent ? undefined : this.slot;
+  }
+
+  /** Whether a writer must wait before it opens its session here. `onNextTurn` ends that wait. */
+  get delaysOpening(): boolean {
+    return this.turn.isSpent || this.#isOpeningWriter;
   }
 }
 

@@ -2,7 +2,6 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { Kysely, PostgresDialect, sql } from "kysely";
-import pg from "pg";
 import { connect } from "walraft";
 import { WalraftDialect } from "walraft/kysely";
 
@@ -72,6 +71,7 @@ const OPEN = {
   },
 
   async postgres({ url, count, calls }) {
+    const { default: pg } = await import("pg");
     const pool = new pg.Pool({ connectionString: url, max: calls, idleTimeoutMillis: 0 });
     await pool.query(postgresSchema(count));
     const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });

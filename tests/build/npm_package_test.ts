@@ -191,10 +191,12 @@ Deno.test({
         assert.equal(await run("node", ["orm0.js"], directory), "100\n");
         assert.equal(await run("node", ["orm1.js"], directory), "50\n");
         const { jobs } = connect(url, { database: "bank" });
-        assert.deepEqual((await jobs.list()).map(({ name, data }) => [name, data]), [
-          ["memo.review", [{ rowid: 1 }]],
-          ["mail.welcome", { account: "travel" }],
-        ]);
+        assert.deepEqual((await jobs.list()).map(({ name }) => name), ["memo.review", "mail.welcome"]);
+        for await (const job of jobs("memo.review")) {
+          assert.deepEqual(job.data, [{ rowid: 1 }]);
+          await job.done();
+          break;
+        }
         for await (const job of jobs("mail.welcome")) {
           assert.deepEqual(job.data, { account: "travel" });
           await job.done();

@@ -337,7 +337,7 @@ const PATCH_MESSAGES = ([
 
 /** The golden frame also has four options that no supported release sends. */
 const OPTIONS:
-  & Required<StatementOptions>
+  & Required<Omit<StatementOptions, "hasConnection">>
   & Record<"isUntyped" | "looksRebuilt" | "evidence" | "requiresSettled", unknown> = {
     hasMysqlRules: true,
     isUntyped: true,
@@ -359,6 +359,17 @@ const CALL_WITH_OPTIONS = golden(
   "statement_options",
   { timeoutMs: 250, request: STEP, hasOptions: true },
   () => encodeRequest({ id: 304, method: "transaction", body: encodeCall<"transaction">(STEP, 250) }),
+  (frame) => decodeBody(decodeRequest(frame).body),
+);
+const CONNECTED_STEP = {
+  ...STEP,
+  statement: { ...STEP.statement, options: { hasConnection: true } satisfies StatementOptions },
+};
+const CALL_OF_CONNECTION = golden(
+  "statement_of_connection",
+  { timeoutMs: 250, request: CONNECTED_STEP, hasOptions: true },
+  () =>
+    encodeRequest({ id: 304, method: "transaction", body: encodeCall<"transaction">(CONNECTED_STEP, 250) }),
   (frame) => decodeBody(decodeRequest(frame).body),
 );
 
@@ -399,7 +410,7 @@ const FILES: Readonly<Record<string, readonly Golden[]>> = {
   "v9/wire_calls.hex": [GOODBYE],
   "v9/wire_messages.hex": PATCH_MESSAGES,
   "v12/wire_calls.hex": [CALL_WITH_OPTIONS, ...DESCRIBED_MOVES],
-  "v15/wire_calls.hex": CALLS,
+  "v15/wire_calls.hex": [...CALLS, CALL_OF_CONNECTION],
 };
 
 const urlOf = (file: string) => new URL(file, import.meta.url);

@@ -239,7 +239,7 @@ Deno.test("a handover keeps the effects of a query that flushes a full-text inde
     ["INSERT INTO f SELECT count(*) || ' ' || total_changes() FROM f_data"],
     ["WITH stored AS (SELECT id, block FROM f_data) SELECT * FROM stored"],
   ];
-  const client = { totalChanges: 0 };
+  const client = { totalChanges: 0, foreignKeys: true };
   const expected = await cluster.transact([HANDOVER, ...steps, ["COMMIT"]], "executor", client);
   deepStrictEqual(await cluster.transact([...steps, HANDOVER, ["COMMIT"]], "moved", client), expected);
   ok((await cluster.pages("executor")).equals(await cluster.pages("moved")));

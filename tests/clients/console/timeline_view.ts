@@ -222,7 +222,9 @@ Deno.test({
     await page.click("Keep the cells that changed again", "dialog");
     await page.see("This will revert 1 row of note.");
     await page.click("Undo change", "dialog");
-    await page.see(`Undid the change at index ${index}. These later changes are kept: id of note (rowid = 2)`);
+    await page.see(
+      `Undid the change at index ${index}. These later changes are kept: id of note (rowid = 2)`,
+    );
     equal((await board.first("SELECT group_concat(id) AS ids FROM note"))?.ids, "1,9,3");
 
     /** Makes a change that has its own timeline entry, selects it, and returns its route. */

@@ -4,6 +4,7 @@ import { EXECUTOR_BUNDLE, PROGRAM_BUNDLE } from "../../core/host/executor/progra
 import { eventually } from "../cluster/process_cluster.ts";
 import { freePorts } from "../support/free_ports.ts";
 import type { BuiltExecutable } from "./built_executable.ts";
+import { inExecutor } from "../support/inline_engine.ts";
 
 /** Returns the directory into which the executable has unpacked itself. */
 function homeOf({ env }: BuiltExecutable): string {
@@ -34,7 +35,7 @@ export async function checkUpgradeInPlace(executable: BuiltExecutable): Promise<
   await using node = executable.command(args).spawn();
   const output = node.output();
   const query = async (): Promise<string> => {
-    const request = { method: "POST", body: JSON.stringify({ sql: "SELECT hex(zeroblob(2))" }) };
+    const request = { method: "POST", body: JSON.stringify({ sql: inExecutor("SELECT hex(zeroblob(2))") }) };
     const headers = { "content-type": "application/json" };
     const url = `http://127.0.0.1:${port}/v1/databases/main/execute`;
     return await fetch(url, { ...request, headers }).then((response) => response.text()).catch(String);

@@ -46,6 +46,7 @@ const http = \`127.0.0.1:\${Number(port) + 1}\`;
 const node = await open({ data, raft: \`127.0.0.1:\${port}\`, http });
 const db = node.database("main");
 const row = await db.transaction((tx) => tx.first<{ n: number }>(sql\`SELECT \${5} AS n\`));
+await db.execute("CREATE TABLE t (a)");
 const deadlineMs = Date.now() + 60_000;
 while (!/short_reads_total [1-9]/.test(await (await fetch(\`http://\${http}/metrics\`)).text())) {
   if (Date.now() > deadlineMs) throw new Error("No query ran on the main thread");
@@ -236,7 +237,7 @@ Deno.test({
 
       await test.step("an embedded node starts although it may not read HOME", async () => {
         const args = [...PERMISSIONS, "--deny-env=HOME", "member.ts", `${directory}/denied`];
-        assert.equal(await run(Deno.execPath(), ["run", ...args, String(freePorts(1))], directory), "5\n");
+        assert.equal(await run(Deno.execPath(), ["run", ...args, String(freePorts(2))], directory), "5\n");
       });
 
       await test.step({

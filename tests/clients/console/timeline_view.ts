@@ -93,7 +93,8 @@ Deno.test({
 
     await test.step("a branch has the selected state and can be compared", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
-      await page.see("Keep this, undo later changes…");
+      // This button appears last, and moves the others.
+      await page.see("Undo this change…");
       await page.click("Branch…");
       await page.fill("Branch name", "try", "dialog");
       await page.click("Create branch", "dialog");
@@ -108,6 +109,7 @@ Deno.test({
 
     await test.step("a rollback keeps the previous state and can be undone", async () => {
       await page.page.evaluate(`location.hash = "${beforeDelete}"`);
+      await page.see("Undo this change…");
       await page.click("Keep this, undo later changes…");
       await page.fill("Keep the current state as", "mistake", "dialog");
       await page.click("Roll back", "dialog .buttons");

@@ -30,16 +30,15 @@ for (
     name: `generated statements return MySQL's result ${place}, and fewer than 2% are unsupported`,
     ignore: isMysqlMissing || isMariadbMissing,
     async fn() {
-      const statements = 1_000;
       let report = "";
-      const { failed, unsupported } = await compare(
-        { seeds: [seed], statements, placements: 5, shrinksMax: 3, inline },
+      const { equal, failed, unsupported } = await compare(
+        { seeds: [seed], statements: 1_000, placements: 5, shrinksMax: 3, inline },
         (text) => {
           report = text;
         },
       );
       strictEqual(failed, 0, report);
-      ok(unsupported < 0.02 * statements, report);
+      ok(unsupported < 0.02 * (equal + unsupported), report);
     },
   });
 }

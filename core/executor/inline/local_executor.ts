@@ -328,7 +328,7 @@ export class LocalExecutor implements Executor {
 
   /** Records that a batch or step has just ended on this thread. */
   wrote(database: Database, isFinished: boolean): void {
-    this.#hasWriteWasted = this.writers.ran(database, this.#runner.guard.takeWorkMs(), isFinished);
+    this.#hasWriteWasted = this.writers.ran(database, this.#runner.guard.takeWriteMs(), isFinished);
   }
 
   /** Returns this thread's slot, or undefined if writes must wait for the next turn. */

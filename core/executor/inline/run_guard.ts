@@ -15,6 +15,10 @@ export const STEPS_PER_MS = 125_000;
 export const STOP = { workMs: 1.5, elapsedMs: 15 };
 /** Any run is aborted at one of these limits, wherever SQLite is. That ends its session. */
 export const ABORT = { workMs: 10, elapsedMs: 30 };
+/** After recent stalls, a query that ignores `STOP` is aborted after this much work instead. */
+export const STRICT_ABORT_WORK_MS = 2;
+/** After an abort, the thread also builds a new instance, and opens the session again. */
+export const REOPEN_MS = 10;
 /** Reading the clock costs as much as a few steps, and a point read needs no reading at all. */
 const STEPS_PER_READING = 4_096;
 
@@ -42,6 +46,7 @@ export class RunGuard implements CancelFlag, WorkLimit {
   readonly #abortWorkMs: () => Milliseconds;
   #isRunning = false;
   #isQuery = false;
+  #wasAborted = false;
   #steps = 0;
   #stepsMax = 0;
   #nextReadingSteps = 0;
@@ -63,15 +68,28 @@ export class RunGuard implements CancelFlag, WorkLimit {
     return this.#steps / STEPS_PER_MS;
   }
 
-  /** Like `workMs`, for a caller that does not know whether a run took place since the last call. */
-  takeWorkMs(): Milliseconds {
+  /**
+   * How long the latest run delayed other requests, as far as that is its own fault. Unusual functions and a busy
+   * machine make steps several times slower, but a run within `STOP` is not blamed for cold code.
+   */
+  get delayMs(): Milliseconds {
     const { workMs } = this;
-    this.#steps = 0;
-    return workMs;
+    if (workMs <= STOP.workMs) return workMs;
+    return Math.max(workMs, this.#elapsedMs) + (this.#wasAborted ? REOPEN_MS : 0);
   }
 
-  query<T>(work: () => T): T {
-    return this.#run(work, true);
+  /**
+   * Returns the work of the latest write, or its delay if it was aborted. The caller does not know whether a write
+   * ran since the last call.
+   */
+  takeWriteMs(): Milliseconds {
+    const ms = this.#wasAborted ? this.delayMs : this.workMs;
+    this.#steps = 0;
+    return ms;
+  }
+
+  query<T>(work: () => T, isStrict = false): T {
+    return this.#run(work, true, isStrict ? STRICT_ABORT_WORK_MS : Infinity);
   }
 
   /** A write is never stopped, because its session would move to an executor, which costs more than `ABORT` allows. */
@@ -83,12 +101,12 @@ export class RunGuard implements CancelFlag, WorkLimit {
     return this.#run(work, false);
   }
 
-  #run<T>(work: () => T, isQuery: boolean): T {
+  #run<T>(work: () => T, isQuery: boolean, workMsMax = Infinity): T {
     this.#isRunning = true;
     this.#isQuery = isQuery;
-    this.wasStopped = false;
+    this.wasStopped = this.#wasAborted = false;
     this.#steps = this.#elapsedMs = this.#gapMs = 0;
-    this.#stepsMax = this.#abortWorkMs() * STEPS_PER_MS;
+    this.#stepsMax = Math.min(this.#abortWorkMs(), workMsMax) * STEPS_PER_MS;
     this.#nextReadingSteps = STEPS_PER_READING;
     this.#readMs = undefined;
     try {
@@ -118,6 +136,7 @@ export class RunGuard implements CancelFlag, WorkLimit {
   }
 
   abort(): never {
+    this.#wasAborted = true;
     throw new Error("The statement needs too much time or memory for the main thread");
   }
 

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
 import { ShortRuns } from "../../../tests/support/inline_runs.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { ABORT, RunGuard, STEPS_PER_MS, STOP } from "./run_guard.ts";
+import { ABORT, REOPEN_MS, RunGuard, STEPS_PER_MS, STOP, STRICT_ABORT_WORK_MS } from "./run_guard.ts";
 
 const SEEDS = 40;
 /** A tenth of a millisecond of work. */
@@ -37,11 +37,33 @@ Deno.test("a slow disk ends a run early, but one preemption does not", () => {
   deepStrictEqual(endOf("query", (tenth) => tenth === 3 || tenth === 5 ? 20 : 0), ["stopped", 0.6]);
 });
 
+Deno.test("a run is blamed for its real time only if it worked beyond the usual limit", () => {
+  const delayAfter = (tenths: number): number => {
+    const clock = new ManualClock();
+    const guard = new RunGuard(clock);
+    guard.query(() => {
+      for (let tenth = 0; tenth < tenths; tenth++) {
+        clock.advance(1);
+        guard.count(STEPS);
+      }
+    });
+    return guard.delayMs;
+  };
+  // The time before the first reading and the longest gap do not count.
+  deepStrictEqual([15, 20].map(delayAfter), [STOP.workMs, 18]);
+});
+
+Deno.test("a strict query is aborted soon after it ignores the stop", () => {
+  const guard = new RunGuard(new ManualClock());
+  throws(() => guard.query(() => guard.count(3 * STEPS_PER_MS), true));
+  strictEqual(guard.delayMs, STRICT_ABORT_WORK_MS + REOPEN_MS);
+});
+
 Deno.test("RunGuard counts each run separately, and nothing between runs", () => {
   const guard = new RunGuard(new ManualClock());
   throws(() => guard.write(() => guard.count(Infinity)), /too much time or memory/);
   guard.count(Infinity);
-  deepStrictEqual([guard.takeWorkMs(), guard.takeWorkMs()], [ABORT.workMs, 0]);
+  deepStrictEqual([guard.takeWriteMs(), guard.takeWriteMs()], [ABORT.workMs + REOPEN_MS, 0]);
   guard.query(() => (guard.count(2 * STEPS_PER_MS), guard.isCancelled()));
   strictEqual(guard.wasStopped, true);
   strictEqual(guard.query(() => guard.isCancelled()), false);

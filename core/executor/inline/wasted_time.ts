@@ -46,6 +46,11 @@ export class WastedTime {
     return this.#short.allows(id) && this.#stalls.allows(id);
   }
 
+  /** Whether the database has stalled the thread recently, or all databases together have used up their share. */
+  isOnProbation(id: DatabaseId): boolean {
+    return this.#stalls.isOwing(id);
+  }
+
   /**
    * Records a run.
    * @param workMs see `RunGuard`
@@ -90,6 +95,12 @@ class Debts {
     const paidMs = later(this.#paidMs.get(id) ?? nowMs, this.#allowances.database);
     // At the node's limit, a database also waits for the node's debt, so that more databases cannot waste more.
     this.#paidMs.set(id, this.#isAtLimit(nowMs) ? Math.max(paidMs, this.#nodePaidMs) : paidMs);
+  }
+
+  /** Whether the database has a debt, or the node is at its limit. Call `allows` first, which forgets paid debts. */
+  isOwing(id: DatabaseId): boolean {
+    if (this.#nodePaidMs === -Infinity) return false;
+    return this.#paidMs.get(id) !== undefined || this.#isAtLimit(this.#clock.nowMs());
   }
 
   #isAtLimit(nowMs: Milliseconds): boolean {

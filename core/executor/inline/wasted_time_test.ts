@@ -39,6 +39,18 @@ Deno.test("one abort bars a database only while the node is at its limit", () =>
   deepStrictEqual([1, 5, 6].map((id) => waste.allows(id)), [false, false, true]);
 });
 
+Deno.test("a database is on probation after its own stall, and every database at the node's limit", () => {
+  const clock = new ManualClock();
+  const waste = new WastedTime(clock);
+  const probations = () => [1, 9].map((id) => waste.allows(id) && waste.isOnProbation(id));
+  waste.record(1, ABORT.workMs, false);
+  deepStrictEqual(probations(), [true, false]);
+  clock.advance(ABORT.workMs / STALLS.database.share);
+  deepStrictEqual(probations(), [false, false]);
+  for (let id = 2; id <= 6; id++) waste.record(id, ABORT.workMs, false);
+  deepStrictEqual(probations(), [true, true]);
+});
+
 Deno.test("a run that finishes wastes only its work beyond the usual limit, unless it is a stall", () => {
   const runsUntilBarred = (workMs: number): number => {
     const waste = new WastedTime(new ManualClock());

@@ -101,7 +101,7 @@ export class WriterPlaces {
     const stay = this.#stayOf(database);
     stay.count++;
     stay.workMs += (workMs - stay.workMs) * LATEST_WEIGHT;
-    const mayStall = stay.sinceStall >= RUNS_PER_STALL;
+    const mayStall = isFinished && stay.sinceStall >= RUNS_PER_STALL;
     stay.sinceStall = workMs >= STALL_MS ? 0 : stay.sinceStall + 1;
     return this.#waste.record(database.id, workMs, isFinished, mayStall);
   }

@@ -2,7 +2,7 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { setImmediate } from "node:timers";
-import { SATURATION } from "../../core/executor/inline/writer_places.ts";
+import { AWAY_MS, SATURATION } from "../../core/executor/inline/writer_places.ts";
 import { InlineCluster, OPTIONS, type Step } from "../support/inline_cluster.ts";
 import { inExecutor } from "../support/inline_engine.ts";
 
@@ -143,6 +143,12 @@ for (const count of [1, 50]) {
     await cluster.finish(Promise.allSettled(expensive));
     const abortCount = runCount - 8;
     ok(abortCount >= count && abortCount <= count + 3, `${abortCount} aborts`);
+    // At the node's limit, such a database's writer does not return either.
+    await cluster.execute(inExecutor("INSERT INTO t DEFAULT VALUES"), "tenant0");
+    await cluster.advance(AWAY_MS.write, 250);
+    const { inlineCount } = cluster;
+    await cluster.execute("INSERT INTO t DEFAULT VALUES", "tenant0");
+    strictEqual(cluster.inlineCount - inlineCount, count === 1 ? 1 : 0);
   });
 }
 

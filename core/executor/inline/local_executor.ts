@@ -322,6 +322,7 @@ export class LocalExecutor implements Executor {
   /** Whether a writer session may be opened on the main thread. */
   mayOpenWriter(database: Database, work: WriterWork): boolean {
     if (!this.#isReady() || !this.writers.mayReturn(database, work.kind)) return false;
+    if (this.#runner.isToBlame(database.id)) return false;
     // A job of a closed session may still be opening it, and must not find a newer session.
     return !this.slot.jobs.some((job) => job.kind === "writer" && job.database.id === database.id);
   }

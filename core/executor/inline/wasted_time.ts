@@ -51,6 +51,11 @@ export class WastedTime {
     return this.#stalls.isOwing(id);
   }
 
+  /** Whether the database has a share in the stalls that have brought the node to its limit. */
+  isToBlame(id: DatabaseId): boolean {
+    return this.#stalls.isToBlame(id);
+  }
+
   /**
    * Records a run.
    * @param workMs see `RunGuard`
@@ -101,6 +106,13 @@ class Debts {
   isOwing(id: DatabaseId): boolean {
     if (this.#nodePaidMs === -Infinity) return false;
     return this.#paidMs.get(id) !== undefined || this.#isAtLimit(this.#clock.nowMs());
+  }
+
+  isToBlame(id: DatabaseId): boolean {
+    const paidMs = this.#paidMs.get(id);
+    if (paidMs === undefined) return false;
+    const nowMs = this.#clock.nowMs();
+    return paidMs > nowMs && this.#isAtLimit(nowMs);
   }
 
   #isAtLimit(nowMs: Milliseconds): boolean {

@@ -82,6 +82,20 @@ Deno.test("a write under MySQL's rules uses an executor only if it has triggers"
   }
 });
 
+Deno.test("a long batch and a dry run use executors", async () => {
+  const cases = [[8, false, true], [9, false, false], [1, true, false]] as const;
+  for (const [length, isDry, isInline] of cases) {
+    await using cluster = await InlineCluster.open(SCHEMA);
+    const statements = Array.from({ length }, () => ({
+      sql: "INSERT INTO t DEFAULT VALUES",
+      parameters: [],
+    }));
+    const before = cluster.inlineCount;
+    await cluster.finish(cluster.write(1, "", { kind: "batch", statements, isDry }));
+    strictEqual(cluster.inlineCount > before, isInline, `${length} statements`);
+  }
+});
+
 Deno.test("a UTF-16 database uses executors, without a warning", async () => {
   await using cluster = await InlineCluster.open(SCHEMA);
   const path = Deno.makeTempFileSync();

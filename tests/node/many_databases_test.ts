@@ -91,7 +91,8 @@ Deno.test("the sessions of each thread stay within their memory, and closed ones
     const { cluster } = tenants;
     for (let i = 0; i < 4; i++) {
       const inline = await tenants.round();
-      ok(i < 3 || inline.every((count) => count > 0), `${inline} ran inline`);
+      // No writer is closed before its batch, which would send it to an executor.
+      ok(i < 3 || (inline[0] === 30 && inline[1]! > 0), `${inline} ran inline`);
       await tenants.add(ADD_IN_EXECUTOR);
       for (const [pool, all] of sessions) {
         const bytes = all.reduce((sum, session) => sum + (session.isDead ? 0 : session.memoryBytes), 0);

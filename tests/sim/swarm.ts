@@ -159,7 +159,10 @@ export interface Plan {
   readonly hasLiveQueries?: boolean;
   /** Whether TypeScript clients read through call sockets, and use witnesses. */
   readonly hasWitnessReads?: boolean;
-  /** Whether a client runs short transactions in its own database, and sessions move to the main thread eagerly. */
+  /**
+   * If true, a client runs short transactions in its own database, and sessions move to the main thread eagerly. If
+   * false, executors run every statement.
+   */
   readonly hasShortTransactions?: boolean;
   /** Whether some transactions have an idempotency key, with which clients look up their outcome. */
   readonly hasKeyedCommits?: boolean;
@@ -334,7 +337,13 @@ const WITNESS_FAULTS = [
 
 /** Generates a plan in which TypeScript clients read, and the other clients only put and get. */
 export function drawWitnessPlan(random: SeededRandom): Plan {
-  const { archive: _archive, serial: _serial, spillAfterBytes: _spill, ...plan } = drawPlan(random);
+  const {
+    archive: _archive,
+    serial: _serial,
+    spillAfterBytes: _spill,
+    hasShortTransactions: _short,
+    ...plan
+  } = drawPlan(random);
   const faults = { ...drawWeights(random, FAULTS, 0), ...drawWeights(random, WITNESS_FAULTS, 0.6) };
   for (const fault of RARE) faults[fault] = Math.min(faults[fault], 2);
   return {
@@ -353,7 +362,6 @@ export function drawWitnessPlan(random: SeededRandom): Plan {
     tuning: { ...plan.tuning, logBytesMax: 64 * 1_024 * KIB },
     sicknesses: [],
     hasLiveQueries: false,
-    hasShortTransactions: false,
     hasWitnessReads: true,
   };
 }

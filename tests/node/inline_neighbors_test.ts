@@ -180,6 +180,23 @@ Deno.test("a page of rows is inline again soon after a large one", async () => {
   }
 });
 
+Deno.test("a query is inline again soon after a busy machine made one of its stops slow", async () => {
+  await using cluster = await InlineCluster.open(SCHEMA);
+  const sql =
+    "WITH RECURSIVE n (i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT ?) SELECT count(*) FROM n";
+  const count = (size: number) => cluster.rows(1, sql, { parameters: [size] });
+  await count(1);
+  const { clock } = cluster.network;
+  const { nowMs } = clock;
+  clock.nowMs = () => (clock.stall(0.04), nowMs.call(clock));
+  deepStrictEqual(await count(20_000), [[20_000]]);
+  clock.nowMs = nowMs;
+  await cluster.advance(200);
+  const before = cluster.inlineReadCount;
+  await count(1);
+  strictEqual(cluster.inlineReadCount, before + 1);
+});
+
 for (const readerCount of [2, 3]) {
   Deno.test(`with ${readerCount} readers, a saturated main thread ${readerCount > 2 ? "moves" : "keeps"} costly writers`, async () => {
     let [cpuMs, measuredMs, load] = [0, 0, 0.8];

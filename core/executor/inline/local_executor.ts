@@ -172,12 +172,15 @@ export class LocalExecutor implements Executor {
    */
   async #openWriter(message: WriteMessage | TransactionMessage): Promise<void> {
     const { clock, onNextTurn } = this.#options;
-    const isAwaited = message.updates.length === 1;
-    if (isAwaited) this.#isOpeningWriter = true;
-    await this.#chargeOpening(clock.nowMs(), this.#core?.handle(message));
-    if (!isAwaited) return;
-    this.#isOpeningWriter = false;
-    onNextTurn();
+    const open = (): Promise<void> => this.#chargeOpening(clock.nowMs(), this.#core?.handle(message));
+    if (message.updates.length > 1) return await open();
+    this.#isOpeningWriter = true;
+    try {
+      await open();
+    } finally {
+      this.#isOpeningWriter = false;
+      onNextTurn();
+    }
   }
 
   /** Sessions that open in the same turn take turns, so each is charged only for the time since the last one opened. */

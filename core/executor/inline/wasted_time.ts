@@ -48,12 +48,12 @@ export class WastedTime {
 
   /** Whether the database has stalled the thread recently, or all databases together have used up their share. */
   isOnProbation(id: DatabaseId): boolean {
-    return this.#stalls.isOwing(id);
+    return this.#stalls.hasDebt(id) || this.#stalls.isAtLimit();
   }
 
   /** Whether the database has a share in the stalls that have brought the node to its limit. */
   isToBlame(id: DatabaseId): boolean {
-    return this.#stalls.isToBlame(id);
+    return this.#stalls.hasDebt(id) && this.#stalls.isAtLimit();
   }
 
   /**
@@ -102,17 +102,14 @@ class Debts {
     this.#paidMs.set(id, this.#isAtLimit(nowMs) ? Math.max(paidMs, this.#nodePaidMs) : paidMs);
   }
 
-  /** Whether the database has a debt, or the node is at its limit. Call `allows` first, which forgets paid debts. */
-  isOwing(id: DatabaseId): boolean {
-    if (this.#nodePaidMs === -Infinity) return false;
-    return this.#paidMs.get(id) !== undefined || this.#isAtLimit(this.#clock.nowMs());
+  hasDebt(id: DatabaseId): boolean {
+    const paidMs = this.#paidMs.get(id);
+    return paidMs !== undefined && paidMs > this.#clock.nowMs();
   }
 
-  isToBlame(id: DatabaseId): boolean {
-    const paidMs = this.#paidMs.get(id);
-    if (paidMs === undefined) return false;
-    const nowMs = this.#clock.nowMs();
-    return paidMs > nowMs && this.#isAtLimit(nowMs);
+  /** A node that has never had a debt does not read the clock. */
+  isAtLimit(): boolean {
+    return this.#nodePaidMs > -Infinity && this.#isAtLimit(this.#clock.nowMs());
   }
 
   #isAtLimit(nowMs: Milliseconds): boolean {

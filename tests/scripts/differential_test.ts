@@ -13,7 +13,7 @@ for (
   Deno.test(`every entry point runs generated scripts as SQLite does, ${place}`, async () => {
     const { failures } = await compare({
       seed,
-      scripts: 120,
+      scripts: 200,
       only: ENTRY_NAMES,
       spread: true,
       shrink: 1,

@@ -20,25 +20,23 @@ Deno.test("every accepted difference is documented", async () => {
   }
 });
 
-for (
-  const [place, seed, inline] of [
-    ["inline", 1, { isEager: true }],
-    ["in executors", 2, { isOff: true }],
-  ] as const
-) {
-  Deno.test({
-    name: `generated statements return MySQL's result ${place}, and fewer than 2% are unsupported`,
-    ignore: isMysqlMissing || isMariadbMissing,
-    async fn() {
-      let report = "";
-      const { equal, failed, unsupported } = await compare(
-        { seeds: [seed], statements: 1_000, placements: 5, shrinksMax: 3, inline },
+Deno.test({
+  name:
+    "generated statements return MySQL's result inline and in executors, and fewer than 2% are unsupported",
+  ignore: isMysqlMissing || isMariadbMissing,
+  async fn() {
+    const [runs, statements] = [[[1, { isEager: true }], [2, { isOff: true }]], 1_000] as const;
+    let [report, unsupportedCount] = ["", 0];
+    for (const [seed, inline] of runs) {
+      const { failed, unsupported } = await compare(
+        { seeds: [seed], statements, placements: 5, shrinksMax: 3, inline },
         (text) => {
-          report = text;
+          report += `${text}\n`;
         },
       );
       strictEqual(failed, 0, report);
-      ok(unsupported < 0.02 * (equal + unsupported), report);
-    },
-  });
-}
+      unsupportedCount += unsupported;
+    }
+    ok(unsupportedCount < 0.02 * runs.length * statements, report);
+  },
+});

@@ -6,6 +6,8 @@ import type { Clock, EndOfTurn } from "../../base/ports.ts";
 export const TURN_MS_MAX = 10;
 /** The end of the turn is watched only after this much work, so that most turns need no callback. */
 const WATCH_AFTER_MS = 2;
+/** The requests that arrive during a delay can fill the turns of about this long afterward. */
+export const BACKLOG_MS = 250;
 /** At about 50 statements per turn, the last of this many waits for 0.2 seconds of inline work. */
 export const WAITING_MAX = 1_024;
 
@@ -16,7 +18,7 @@ export class TurnBudget {
   readonly #onRenewed: () => void;
   #spentMs: Milliseconds = 0;
   #isWatching = false;
-  #isDelayed = false;
+  #delayedUntilMs: Milliseconds = -Infinity;
   /** The work that waits for a later turn, by database. The databases alternate, in the map's order. */
   readonly #waiting = new Map<object, (() => void)[]>();
   #waitingCount = 0;
@@ -32,21 +34,21 @@ export class TurnBudget {
     return this.#spentMs >= TURN_MS_MAX;
   }
 
-  /** Whether this turn included a delay. Its length then shows no load that executors should share. */
+  /** Whether there was a recent delay. A turn's length then shows no load that executors should share. */
   get isDelayed(): boolean {
-    return this.#isDelayed;
+    return this.#clock.nowMs() < this.#delayedUntilMs;
   }
 
   /** @param isDelay whether the time went into opening a session, or was wasted */
   spend(milliseconds: Milliseconds, isDelay = false): void {
     this.#spentMs += milliseconds;
-    this.#isDelayed ||= isDelay;
+    if (isDelay) this.#delayedUntilMs = this.#clock.nowMs() + BACKLOG_MS;
     if (this.#isWatching || this.#spentMs < WATCH_AFTER_MS) return;
     this.#isWatching = true;
     this.#endOfTurn(() => {
       const { isSpent } = this;
       this.#spentMs = 0;
-      this.#isWatching = this.#isDelayed = false;
+      this.#isWatching = false;
       if (isSpent) this.#onRenewed();
     });
   }

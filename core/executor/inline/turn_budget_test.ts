@@ -1,7 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import type { Clock } from "../../base/ports.ts";
-import { TURN_MS_MAX, TurnBudget, WAITING_MAX } from "./turn_budget.ts";
+import { BACKLOG_MS, TURN_MS_MAX, TurnBudget, WAITING_MAX } from "./turn_budget.ts";
 
 const [A, B] = [{}, {}];
 
@@ -54,4 +54,14 @@ Deno.test("TurnBudget limits the waiting work, and continues after a failure", a
   fireTimers();
   await rejects(failed, SyntaxError);
   deepStrictEqual(await Promise.all(others), [...others.keys()]);
+});
+
+Deno.test("a delay also covers the later turns that its backlog fills", () => {
+  const clock = new ManualClock();
+  const turn = new TurnBudget(clock, (callback) => void clock.after(0, callback), () => {});
+  turn.spend(30, true);
+  clock.advance(BACKLOG_MS - 1);
+  deepStrictEqual([turn.isSpent, turn.isDelayed], [false, true]);
+  clock.advance(1);
+  deepStrictEqual(turn.isDelayed, false);
 });

@@ -58,8 +58,8 @@ let tenants;
 let answerCount = 0;
 
 const OPEN = {
-  async walraft({ url, count }) {
-    const client = connect(url);
+  async walraft({ url, token, count }) {
+    const client = connect(url, { token });
     await client.database("template").migrate([SQLITE_SCHEMA]);
     const names = Array.from({ length: count }, (_, i) => `tenant-${i}`);
     for (const name of names) await client.createDatabase(name, { from: "template" });
@@ -70,9 +70,10 @@ const OPEN = {
     }));
   },
 
-  async postgres({ url, count, calls }) {
+  async postgres({ url, token, count, calls }) {
     const { default: pg } = await import("pg");
-    const pool = new pg.Pool({ connectionString: url, max: calls, idleTimeoutMillis: 0 });
+    const connectionString = `${url.replace("@127.0.0.1", `:${token}@localhost`)}?sslmode=verify-full`;
+    const pool = new pg.Pool({ connectionString, max: calls, idleTimeoutMillis: 0 });
     await pool.query(postgresSchema(count));
     const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });
     const withLastAnswer = (id) => sql`jsonb_set(details, '{last_answer}', to_jsonb(${id}::bigint))`;

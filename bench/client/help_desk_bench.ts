@@ -1,5 +1,6 @@
 /**
- * Measures a help desk with many tenants on one node, through Kysely in Node.js. Linux only.
+ * Measures a help desk with many tenants on one node, through Kysely in Node.js. Every system uses TLS, with a token or
+ * a password. Linux only.
  *
  *   deno run -A bench/client/help_desk_bench.ts [--before PATH] [--postgres BIN_DIRECTORY] [--tenants 400]
  *     [--calls 16] [--rounds 5] [--seconds 2] [--warmup 15] [--only PATTERN] [-- NODE_OPTIONS…]
@@ -8,6 +9,7 @@
  * the highest value at the end of a round.
  */
 import { parseArgs } from "node:util";
+import { TestAuthority } from "../../tests/support/certificates.ts";
 import { startPostgres } from "../baselines/postgres_cluster.ts";
 import { ServerProcesses } from "../baselines/server_processes.ts";
 import { BenchCluster } from "../support/bench_cluster.ts";
@@ -50,10 +52,15 @@ const { values: options, positionals: nodeOptions } = parseArgs({
 });
 const calls = Number(options.calls);
 await using stack = new AsyncDisposableStack();
+const authority = stack.use(await TestAuthority.create());
+const serverFiles = await authority.sign("node");
+const token = crypto.randomUUID();
 
 async function startNode(project: string): Promise<Server> {
-  const cluster = stack.use(await BenchCluster.empty(["--exit-with-parent", ...nodeOptions]));
+  const security = ["--token", token, "--tls-cert", serverFiles.certificate, "--tls-key", serverFiles.key];
+  const cluster = stack.use(await BenchCluster.empty(["--exit-with-parent", ...security, ...nodeOptions]));
   const node = cluster.addNode();
+  node.authority = authority.text;
   node.program = `${project}/node_modules/walraft/dist/npm/program/walraft.js`;
   node.start();
   await cluster.ready();
@@ -62,21 +69,23 @@ async function startNode(project: string): Promise<Server> {
 
 async function withApplication(name: string, project: string, server: Server): Promise<System> {
   const application: System["application"] = stack.use(new JobProcess(`${project}/help_desk.mjs`, ["node"]));
-  await application.ask({ kind: "open", ...server, count: Number(options.tenants), calls }, 60_000);
+  await application.ask({ kind: "open", ...server, token, count: Number(options.tenants), calls }, 60_000);
   return { name, ...server, application };
 }
 
 async function startSystems(): Promise<System[]> {
   const install = (source: string): string => installProject(stack, source, ["help_desk.mjs"], PACKAGES);
   const project = install(`${import.meta.dirname}/../..`);
+  const before = options.before === undefined ? undefined : install(options.before);
+  // This replaces any authority that the machine needs for downloads, so they come first.
+  Deno.env.set("NODE_EXTRA_CA_CERTS", authority.file);
   const systems = [await withApplication("walraft", project, await startNode(project))];
-  if (options.before !== undefined) {
-    const before = install(options.before);
+  if (before !== undefined) {
     systems.push(await withApplication("walraft before", before, await startNode(before)));
   }
   if (options.postgres !== undefined) {
     const servers = stack.use(await ServerProcesses.open("postgres"));
-    const url = await startPostgres(servers, options.postgres, 0);
+    const url = await startPostgres(servers, options.postgres, 0, { ...serverFiles, password: token });
     const server = { driver: "postgres", url, processId: servers.processIds[0]! } as const;
     systems.push(await withApplication("PostgreSQL", project, server));
   }

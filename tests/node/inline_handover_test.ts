@@ -1,6 +1,7 @@
 /** Tests that a write transaction behaves the same on the main thread, in an executor, and across a handover. */
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { InlineTransactions } from "../../core/executor/inline/inline_transactions.ts";
+import { Client } from "../support/concurrent_clients.ts";
 import { HANDOVER, InlineCluster, OPTIONS, type Step } from "../support/inline_cluster.ts";
 import { inExecutor } from "../support/inline_engine.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
@@ -243,6 +244,16 @@ Deno.test("a handover keeps the effects of a query that flushes a full-text inde
   const expected = await cluster.transact([HANDOVER, ...steps, ["COMMIT"]], "executor", client);
   deepStrictEqual(await cluster.transact([...steps, HANDOVER, ["COMMIT"]], "moved", client), expected);
   ok((await cluster.pages("executor")).equals(await cluster.pages("moved")));
+});
+
+Deno.test("a handover keeps the rowid that a transaction predicted from sqlite_sequence", async () => {
+  const insert = "INSERT INTO child (v) VALUES (1)";
+  await using cluster = await InlineCluster.open([...SCHEMA, "PRAGMA concurrent_transactions = ON", insert]);
+  // This transaction reserves the rowid 2.
+  await new Client(cluster, 1).run(`BEGIN; ${insert}`);
+  const predict: Step = ["SELECT seq + 1 FROM sqlite_sequence"];
+  await cluster.transact([[INSERT, "first"], predict, [insert], HANDOVER, ["COMMIT"]]);
+  deepStrictEqual([await cluster.rows(1, "SELECT id FROM child"), cluster.handoverCount], [[[1], [2]], 1]);
 });
 
 Deno.test("a replay whose result has other bytes of the same length ends the transaction", async () => {

@@ -1,5 +1,6 @@
 import { keywordOf } from "../../sql_text/statements.ts";
 import type { Database } from "../../pages/database.ts";
+import { namesSequences } from "../../sql/journal/write_order.ts";
 import { statementSize } from "../../sql/statement_size.ts";
 import { copiedParameters } from "../../sql/parameters.ts";
 import { isInlineCandidate } from "./inline_candidates.ts";
@@ -79,8 +80,10 @@ function isCandidate(step: TransactionStep): boolean {
   return step.statement.recorded === undefined && isInlineCandidate(step.statement);
 }
 
+/** Whether a replay can omit the step, unless it wrote. Reading a sequence changes which rowids later inserts get. */
 function isQuery(step: TransactionStep): boolean {
-  return step.kind === "run" && step.begin === undefined && keywordOf(step.statement.sql) === "SELECT";
+  if (step.kind !== "run" || step.begin !== undefined) return false;
+  return keywordOf(step.statement.sql) === "SELECT" && !namesSequences(step.statement.sql);
 }
 
 /** Returns a step's size in the journal. */

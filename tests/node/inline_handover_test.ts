@@ -246,6 +246,23 @@ Deno.test("a handover keeps the effects of a query that flushes a full-text inde
   ok((await cluster.pages("executor")).equals(await cluster.pages("moved")));
 });
 
+Deno.test("a handover keeps the effects of a failed commit that flushed a full-text index", async () => {
+  await using cluster = await InlineCluster.open([...SCHEMA, "CREATE VIRTUAL TABLE f USING fts5 (body)"]);
+  // An executor creates the key table.
+  await cluster.finish(cluster.write(1, "DELETE FROM child", { idempotencyKey: "first" }));
+  await cluster.advance(100);
+  const client = { totalChanges: 0, foreignKeys: true };
+  const options = { access: "write", timeoutMs: 10_000, idempotencyKey: "second", client } as const;
+  const open = await cluster.finish(cluster.node(1).beginTransaction("main", options));
+  await cluster.run(open, ["INSERT INTO child (parent) VALUES (99)"]);
+  await cluster.run(open, ["INSERT INTO f VALUES ('one')"]);
+  await rejects(cluster.run(open, ["COMMIT"]), { code: "constraint_failed" });
+  // The update would flush the index now, and count that in total_changes().
+  const steps: Step[] = [["UPDATE f SET body = 'two'"], ["DELETE FROM child"], HANDOVER, ["COMMIT"]];
+  for (const step of steps) await cluster.run(open, step);
+  deepStrictEqual([await cluster.rows(1, "SELECT body FROM f"), cluster.handoverCount], [[["two"]], 1]);
+});
+
 Deno.test("a handover keeps the rowid that a transaction predicted from sqlite_sequence", async () => {
   const insert = "INSERT INTO child (v) VALUES (1)";
   await using cluster = await InlineCluster.open([...SCHEMA, "PRAGMA concurrent_transactions = ON", insert]);

@@ -55,7 +55,7 @@ export class InlineTransactions {
   /** Records a step that finished on the main thread and left its transaction open. */
   record(database: Database, step: TransactionStep, results: TransactionResults): void {
     const { responses, wallMs, draws = [], hasWritten } = results;
-    // A failed commit changes nothing.
+    // A failed commit that changed anything is handed over instead.
     if (step.kind === "commit" || (isQuery(step) && !hasWritten)) return;
     const summary = summarize(responses);
     const bytes = bytesOf(step) + draws.length * DRAW_BYTES + summary.length;

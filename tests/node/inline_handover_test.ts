@@ -93,6 +93,19 @@ Deno.test("a handover keeps the times, random values and random rowids that a tr
   }
 });
 
+Deno.test("a transaction stores the random values that it read after its cache spilled", async () => {
+  await using cluster = await InlineCluster.open(SCHEMA, { inline: { isEager: true, cacheKib: 64 } });
+  const open = await cluster.begin();
+  await cluster.run(open, ["SAVEPOINT s"]);
+  // The WAL's first page draws a salt between two of these values.
+  await cluster.run(open, [`INSERT INTO audit (what) VALUES ${Array(20).fill("(randomblob(8000))")}`]);
+  const sql = "SELECT hex(substr(what, -100)) FROM audit";
+  const { rows } = await cluster.run(open, [sql]);
+  await cluster.run(open, HANDOVER);
+  await cluster.run(open, ["COMMIT"]);
+  deepStrictEqual([await cluster.rows(1, sql), cluster.handoverCount], [rows, 1]);
+});
+
 Deno.test("a handover keeps a blob whose buffer was reused, and survives a cancellation", async () => {
   await using cluster = await InlineCluster.open(SCHEMA);
   const blob = new Uint8Array([1]);

@@ -3,19 +3,19 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { INLINE_WORK } from "../../../tests/support/node_cluster.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SimDisk } from "../../../tests/support/sim_disk.ts";
+import { until } from "../../../tests/support/waits.ts";
 import { Database } from "../../pages/database.ts";
-import { LocalExecutor } from "./local_executor.ts";
+import type { WriteMessage } from "../messages.ts";
+import type { ExecutorCore } from "../process/executor_core.ts";
+import { LocalExecutor, type LocalExecutorOptions } from "./local_executor.ts";
 
 const QUERY = { sql: "SELECT 1", parameters: [], format: "json", rowShape: "arrays" } as const;
 
-Deno.test("LocalExecutor returns no result and forgets the database if it cannot apply an update (promise 2)", async () => {
-  const clock = new ManualClock();
-  const events: string[] = [];
-  let fails = false;
-  const executor = new LocalExecutor({
-    clock,
+function newExecutor(options: Partial<LocalExecutorOptions>): LocalExecutor {
+  return new LocalExecutor({
+    clock: new ManualClock(),
     random: new SeededRandom(1),
-    events: { event: (name) => events.push(name) },
+    events: { event: () => {} },
     disk: new SimDisk({ seed: 1 }),
     segments: () => ({ version: 1, list: [] }),
     endOfTurn: queueMicrotask,
@@ -24,7 +24,15 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     onNextTurn: () => {},
     executorCount: 3,
     ...INLINE_WORK,
+    ...options,
   });
+}
+
+Deno.test("LocalExecutor returns no result and forgets the database if it cannot apply an update (promise 2)", async () => {
+  const clock = new ManualClock();
+  const events: string[] = [];
+  let fails = false;
+  const executor = newExecutor({ clock, events: { event: (name) => events.push(name) } });
   const database = new Database(1, "main", 512, true);
   const isOpen = async (): Promise<boolean> => {
     for (let i = 0; i < 100; i++) {
@@ -60,4 +68,22 @@ Deno.test("LocalExecutor returns no result and forgets the database if it cannot
     ]],
   );
   executor.terminate();
+});
+
+Deno.test("LocalExecutor lets other writers open after one has failed to open", async () => {
+  const opening = Promise.withResolvers<void>();
+  const core = { handle: () => opening.promise } as unknown as ExecutorCore;
+  let wakeCount = 0;
+  const executor = newExecutor({ load: () => Promise.resolve(() => core), onNextTurn: () => wakeCount++ });
+  const database = new Database(1, "main", 512, true);
+  await until(() => executor.mayRead(database, QUERY), "the core to load");
+  executor.post({ kind: "write", isNew: true, updates: [] } as unknown as WriteMessage);
+  strictEqual(executor.delaysOpening, true);
+  // No caller awaits the opening.
+  const reported = new Promise<void>((resolve) =>
+    addEventListener("unhandledrejection", (event) => resolve(event.preventDefault()), { once: true })
+  );
+  opening.reject(new Error("cannot open"));
+  await reported;
+  deepStrictEqual([executor.delaysOpening, wakeCount], [false, 1]);
 });

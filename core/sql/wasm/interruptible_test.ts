@@ -70,6 +70,14 @@ Deno.test("the interruptible SQLite is aborted instead of seeing a failed alloca
   ok(session.isDead);
 });
 
+Deno.test("the interruptible SQLite is aborted instead of seeing a failed write", async () => {
+  const database = await SqlDatabase.open({ limits: { transactionBytesMax: 64 * 1024 } });
+  database.execute("CREATE TABLE t (a)");
+  await database.reopenWriter(undefined, true);
+  throws(() => database.execute("INSERT INTO t VALUES (zeroblob(100000))"), { code: "engine_failed" });
+  ok(database.writer.isDead);
+});
+
 Deno.test("the interruptible SQLite counts the same steps in every session", async () => {
   const [first, second] = [await openReader(), await openReader()];
   for (const { query } of [first, second]) query("SELECT rowid FROM f WHERE f MATCH 'w1*'");

@@ -76,3 +76,24 @@ Deno.test("a binary row of strings is the same whether or not another row has a 
     deepStrictEqual(firstRow(columns, false), firstRow(columns, true));
   }
 });
+
+Deno.test("text in SQLite's memory is encoded like any other text, in each type of column", () => {
+  const columns = ["TEXT", "DATETIME(3)", "INTEGER"].map((declaredType) => ({ name: "c", declaredType }));
+  for (const isPrepared of [false, true]) {
+    for (const text of [Buffer.from("2024-01-02 03:04:05"), Buffer.from("é"), Buffer.of(0x61, 0xff)]) {
+      const encode = (write: (writer: MysqlResultWriter) => void): Uint8Array => {
+        const writer = new MysqlResultWriter(isPrepared);
+        writer.beginRows(columns);
+        writer.startRow();
+        columns.forEach(() => write(writer));
+        writer.endRows();
+        return writer.take().bytes;
+      };
+      const memory = Buffer.concat([Buffer.of(0), text, Buffer.of(0)]);
+      deepStrictEqual(
+        encode((writer) => writer.textAt(memory, 1, 1 + text.length)),
+        encode((writer) => writer.text(text)),
+      );
+    }
+  }
+});

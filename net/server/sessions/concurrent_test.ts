@@ -451,3 +451,10 @@ test("a write that reads sqlite_sequence gets its own transaction's ID, or confl
   await rejects(a.run("COMMIT"), CONFLICT);
   deepStrictEqual(await b.run("SELECT * FROM child EXCEPT SELECT * FROM parent"), []);
 });
+
+test("a query of total_changes() does not conflict with the changes of other clients", async ([a, b]) => {
+  deepStrictEqual(await a.run("BEGIN; SELECT total_changes()"), [[0]]);
+  await b.run("UPDATE stock SET n = 0 WHERE id = 2");
+  await a.run("UPDATE stock SET n = 9 WHERE id = 1; COMMIT");
+  deepStrictEqual(await a.run("SELECT total_changes(), sum(n) FROM stock"), [[1, 10]]);
+});

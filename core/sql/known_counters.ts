@@ -61,7 +61,8 @@ export class KnownCounters {
     this.#hasRowid ||= lastInsertRowid !== 0;
     if (this.#hasRowid) return;
     const [write] = compiled.facts.writes;
-    if (write?.event === "INSERT") {
+    // A query lists the internal writes of each virtual table that it is the first to open.
+    if (write?.event === "INSERT" && !compiled.isReadOnly) {
       this.#hasTriedInsert = true;
       if (changes > 0) this.#insertedInto = write.table;
     }

@@ -83,3 +83,12 @@ Deno.test("a single call cannot read the counters, however often it runs, but a 
     await db.execute(UPDATE);
     deepEqual((await db.query("SELECT * FROM tag")).rows, [{ name: 0 }]);
   }));
+
+Deno.test("a query that opens a virtual table does not count as an attempted insert", () =>
+  ClientCluster.with(1, CART, async ({ db }) => {
+    await db.execute("CREATE VIRTUAL TABLE box USING rtree (id, low, high)");
+    // This makes SQLite open the table again, which compiles its internal inserts.
+    await db.execute("ALTER TABLE cart RENAME COLUMN id TO number");
+    const statements = ["DELETE FROM cart", "SELECT * FROM box", "SELECT changes(), last_insert_rowid()"];
+    await rejects(db.batch(statements), UNSET);
+  }));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { inRange, type NameRange } from "../../../core/base/names/name_range.ts";
+import { undoneName } from "../../../core/base/names/undone_name.ts";
 import { SETTINGS_DATABASE } from "../../../core/base/settings.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
@@ -53,4 +54,17 @@ Deno.test("grantedRanges() narrows each scan to the requested range, and keeps t
   }]);
   assert.deepEqual(grantedRanges(grantsOf(["a*", "ab"]), range), [{ ...range, limit: 4 }]);
   assert.deepEqual(grantedRanges(grantsOf(["a*x", "a*"]), range), [{ ...range, limit: undefined }]);
+});
+
+Deno.test("a token's database pages are full although its pattern matches copies that it may not read", async () => {
+  const cluster = await NodeCluster.start(1);
+  const node = cluster.node(1);
+  for (const name of ["a-1", ...[1, 2, 3].map((count) => undoneName("a", 0, count)), "a-x", "a-y"]) {
+    await cluster.finish(node.createDatabase(name, true, 10_000));
+  }
+  const client = openAccess(node, cluster.network.clock, "first")
+    .nodeFor({ id: undefined, role: "client", grants: grantsOf(["a-*"]) });
+  const page = await cluster.finish(client.listDatabases("linearizable", { limit: 2 }));
+  assert.deepEqual(page.map(({ name }) => name), ["a-1", "a-x"]);
+  await cluster.close();
 });

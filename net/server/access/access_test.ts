@@ -471,6 +471,14 @@ Deno.test("clients see statistics only for databases that they may read", async 
   deepStrictEqual(await seen("client", { database: "sh*", right: "read" }), ["shop"]);
   deepStrictEqual(await seen("client", { database: "*", right: "call" }), []);
   deepStrictEqual(await seen("monitor"), ["blog", "shop"]);
+
+  // A rollback copy keeps its database's statistics.
+  await rejects(cluster.rows(1, "SELECT missing FROM t", { database: "shop" }));
+  const target = { index: cluster.node(1).changeIndex("shop") };
+  const keepAs = "shop-undone-20261220-101500";
+  await cluster.finish(cluster.node(1).rollback("shop", { target, keepAs, timeoutMs: 10_000 }));
+  deepStrictEqual(await seen("client", { database: "shop-*", right: "read" }), []);
+  deepStrictEqual(await seen("client", { database: "shop*", right: "read" }), ["shop"]);
   await cluster.close();
 });
 

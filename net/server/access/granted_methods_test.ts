@@ -65,6 +65,7 @@ function open(principal: Principal, methods: SpyMethods = {}) {
         problems: "p",
       }),
     traffic: () => Promise.resolve({ stepMs: 1, members: ["m"], databases: NAMES.map((name) => ({ name })) }),
+    clusterStatistics: () => Promise.resolve({ statements: [], databases: [], slow: [], failed: [] }),
     fleetView: () => Promise.resolve({ cluster: "east", problem: "p" }),
     openPageWriter: () => Promise.resolve({ commit: (...given: unknown[]) => Promise.resolve(given) }),
     beginTransaction: (database, options) => sql.beginTransaction(database, options),

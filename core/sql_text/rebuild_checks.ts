@@ -127,9 +127,7 @@ export class RebuildChecks {
 
   /** Returns the final statements, which fail if there is a problem, and those from `note` that they need. */
   end(later: () => readonly string[]): { snapshots: ReadonlySet<RebuildCheck>; checks: RebuildCheck[] } {
-    const rebuilt = [...this.#snapshots].filter(([, { rows, replaced }]) =>
-      !this.#missing.has(replaced) && !this.#missing.has(rows.table)
-    );
+    const rebuilt = this.#rebuilt();
     const dropped = [...this.#dropped];
     this.#snapshots.clear();
     this.#dropped.clear();
@@ -139,7 +137,10 @@ export class RebuildChecks {
     );
     const needed = rebuilt.filter(([index]) => !repaired.has(index));
     const inserts = [
-      ...needed.map(([index, snapshot]) => ({ sql: this.#renumberedSql(index, snapshot), checked: index })),
+      ...needed.map(([index, snapshot]) => ({
+        sql: `INSERT INTO ${PROBLEMS} ${this.#renumberedSql(index, snapshot)}`,
+        checked: index,
+      })),
       ...dropped.flatMap(([name, original]) => danglingSql(name, original, rest) ?? []).map(plain),
     ];
     const checks = inserts.length === 0 ? [] : [
@@ -150,6 +151,31 @@ export class RebuildChecks {
       ...[PROBLEMS, ...needed.map(([, { name }]) => name)].map((name) => plain(`DROP TABLE ${name}`)),
     ];
     return { snapshots: new Set(needed.map(([, { take }]) => take)), checks };
+  }
+
+  /**
+   * Call this between migrations that share a transaction. It returns a query for each index whose table was rebuilt.
+   * If a query finds no row, call `forget`, so that the changes of later migrations do not count as faults.
+   * @param definitions the current result of `SELECT_DEFINITIONS`
+   */
+  nextMigration(definitions: readonly { readonly sql: string }[]): RebuildCheck[] {
+    this.#definitions.clear();
+    for (const { sql } of definitions) this.note(sql);
+    return this.#rebuilt().map(([index, snapshot]) => ({
+      sql: this.#renumberedSql(index, snapshot),
+      checked: index,
+    }));
+  }
+
+  /** Excludes the index of this statement from the final checks, until its table is rebuilt again. */
+  forget({ checked }: RebuildCheck): void {
+    this.#snapshots.delete(checked ?? "");
+  }
+
+  #rebuilt(): [index: string, Snapshot][] {
+    return [...this.#snapshots].filter(([, { rows, replaced }]) =>
+      !this.#missing.has(replaced) && !this.#missing.has(rows.table)
+    );
   }
 
   #noteNewName(name: string): void {
@@ -208,9 +234,7 @@ export class RebuildChecks {
     const message = `${MARK}leave the full-text index ${index} pointing at other rows of ${rows.table}. ` +
       `Copy every row with its ${rows.key}, or add a new migration that ${repair}`;
     const [before, after] = [`SELECT id, sample FROM ${name}`, rowsSql(rows)];
-    return `INSERT INTO ${PROBLEMS} SELECT ${
-      literal(message)
-    } FROM (${before} WHERE is_indexed EXCEPT ${after})
+    return `SELECT ${literal(message)} FROM (${before} WHERE is_indexed EXCEPT ${after})
       WHERE ${this.#isIndexed(index)} AND (id NOT IN (SELECT id FROM (${after}))
         OR (sample <> '' AND sample IN (SELECT sample FROM (${after} EXCEPT ${before})))) LIMIT 1`;
   }

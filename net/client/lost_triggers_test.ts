@@ -127,6 +127,55 @@ Deno.test("a migrator rejects a rebuild that breaks an index or a foreign key, u
     }
   }));
 
+const NOTES = ["CREATE TABLE note (id INTEGER PRIMARY KEY, body)", "INSERT INTO note VALUES (5, 'apple')"];
+const externalIndex = (column: string): string[] => [
+  `CREATE VIRTUAL TABLE search USING fts5 (${column}, content = note, content_rowid = id)`,
+  POSTS[3]!,
+];
+const feedIndex = (key: string): string =>
+  `CREATE TRIGGER feed AFTER INSERT ON note BEGIN INSERT INTO search (rowid, body) VALUES (new.${key}, new.body); END`;
+const FED = [NOTES[0]!, "CREATE VIRTUAL TABLE search USING fts5 (body)", feedIndex("id"), NOTES[1]!];
+const copyNotes = (columns = "id INTEGER PRIMARY KEY, body"): string[] => [
+  `CREATE TABLE n (${columns})`,
+  "INSERT INTO n SELECT * FROM note",
+  "DROP TABLE note",
+  "ALTER TABLE n RENAME TO note",
+];
+const RENAME_KEY = "ALTER TABLE note RENAME id TO number";
+const CORRECT_REBUILDS: Record<string, string[][]> = {
+  "a later migration replaces the rows": [
+    FED,
+    [...copyNotes(), feedIndex("id")],
+    ["DELETE FROM note", "DELETE FROM search WHERE rowid = 5", "INSERT INTO note VALUES (1, 'apple')"],
+    [RENAME_KEY],
+  ],
+  "an earlier migration renames the key": [
+    FED,
+    [RENAME_KEY],
+    [...copyNotes("number INTEGER PRIMARY KEY, body"), feedIndex("number")],
+  ],
+  "an earlier migration drops the trigger": [FED, ["DROP TRIGGER feed"], copyNotes("name, body")],
+  "a column is renamed before the index is replaced": [
+    [...NOTES, ...externalIndex("body")],
+    [
+      "ALTER TABLE note RENAME body TO text",
+      ...copyNotes("id INTEGER PRIMARY KEY, text"),
+      "DROP TABLE search",
+      ...externalIndex("text"),
+    ],
+  ],
+};
+
+Deno.test("all migrators accept a correct rebuild, whatever the surrounding migrations change", () =>
+  ClientCluster.with(1, "CREATE TABLE unused (a)", async ({ client }) => {
+    for (const [at, [label, migrations]] of Object.entries(CORRECT_REBUILDS).entries()) {
+      for (const [name, run] of Object.entries(MIGRATORS)) {
+        const problem = await run(client.database(`${name}${at}`), migrations).then(() => "", String);
+        equal(problem, "", `${name}: ${label}`);
+      }
+    }
+  }));
+
 Deno.test("an error's position in a migration does not count the checks of its rebuild", () =>
   ClientCluster.with(1, "CREATE TABLE unused (a)", async ({ db }) => {
     const migrations = [POSTS, [...BROKEN_REBUILDS[0]!.rebuild, "SELECT missing"]];

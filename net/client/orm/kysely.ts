@@ -148,6 +148,30 @@ class Connection implements DatabaseConnection {
     }
   }
 
+  /** An index that already cannot read its table is not the rebuild's fault, and the migration may still replace it. */
+  async #takeSnapshots(rebuilds: RebuildChecks, sql: string): Promise<void> {
+    for (const check of rebuilds.note(sql)) {
+      if (await this.#countRows(check) === undefined) rebuilds.forget(check);
+    }
+  }
+
+  /** A check that fails here runs again at the commit, unless a later migration repairs its index. */
+  async #endMigration(rebuilds: RebuildChecks): Promise<void> {
+    this.#triggers?.endMigration();
+    const definitions = await this.#target.run<{ sql: string }>(SELECT_DEFINITIONS, []);
+    for (const check of rebuilds.nextMigration(definitions.rows)) {
+      if (await this.#countRows(check) === 0) rebuilds.forget(check);
+    }
+  }
+
+  /** Returns undefined if the index cannot read its table. */
+  #countRows({ sql }: RebuildCheck): Promise<number | undefined> {
+    return this.#target.run(sql, []).then(
+      ({ rows }) => rows.length,
+      (error) => isWalraftError(error, "sql_error") ? undefined : Promise.reject(error),
+    );
+  }
+
   release(): void {
     this.#isReleased = true;
   }
@@ -208,14 +232,14 @@ class Connection implements DatabaseConnection {
     // On a file, Kysely migrates outside a transaction, where this PRAGMA takes effect.
     const mode = this.#isMigrating && this.#own !== undefined ? foreignKeysSwitch(sql) : undefined;
     const text = mode === undefined ? sql : modeStatement(mode);
-    if (this.#rebuilds !== undefined) await this.#runChecks(this.#rebuilds.note(sql));
+    if (this.#rebuilds !== undefined) await this.#takeSnapshots(this.#rebuilds, sql);
     const { rows, columns, changes, lastInsertRowid } = await this.#target.run<Row & object>(
       text,
       parameters as SqlParameters,
       signal && { signal },
     );
     this.#triggers?.note(sql);
-    if (this.#triggers !== undefined && RECORDS_MIGRATION.test(sql)) this.#triggers.endMigration();
+    if (this.#rebuilds !== undefined && RECORDS_MIGRATION.test(sql)) await this.#endMigration(this.#rebuilds);
     if (query.kind === "SelectQueryNode" || (columns.length > 0 && isRead(sql))) return { rows };
     return { rows, numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
   }

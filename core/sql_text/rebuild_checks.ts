@@ -111,8 +111,11 @@ export class RebuildChecks {
     if (name === undefined || schema === "temp" || type === "index") return [];
     if (verb === "create") {
       const index = fullTextIndexOf(sql);
-      if (index !== undefined) this.#indexes.set(name, index);
+      // CREATE VIRTUAL TABLE IF NOT EXISTS keeps an existing index.
+      if (index !== undefined && !this.#indexes.has(name)) this.#indexes.set(name, index);
       if (type !== "table") {
+        // The newest definition must come last.
+        this.#definitions.delete(`${type} ${name}`);
         this.#definitions.set(`${type} ${name}`, { table: other?.name, words: wordsOf(sql) });
       }
       if (type !== "trigger") this.#noteNewName(name);
@@ -215,7 +218,7 @@ export class RebuildChecks {
 
   #rowsFromTriggers(index: string, table: string): IndexedRows | undefined {
     const triggers = [...this.#definitions.values()].filter((each) => each.table === table);
-    const [key] = triggers.flatMap(({ words }) => keyInTrigger(words, index) ?? []);
+    const key = triggers.flatMap(({ words }) => keyInTrigger(words, index) ?? []).at(-1);
     return key === undefined ? undefined : { table, key, columns: [] };
   }
 
@@ -233,7 +236,9 @@ export class RebuildChecks {
       : `runs:\nINSERT INTO ${own} (${own}) VALUES ('rebuild');`;
     const message = `${MARK}leave the full-text index ${index} pointing at other rows of ${rows.table}. ` +
       `Copy every row with its ${rows.key}, or add a new migration that ${repair}`;
-    const [before, after] = [`SELECT id, sample FROM ${name}`, rowsSql(rows)];
+    // A rebuild may rename the key, which its new trigger then shows.
+    const current = rows.columns.length === 0 ? this.#rowsFromTriggers(index, rows.table) : undefined;
+    const [before, after] = [`SELECT id, sample FROM ${name}`, rowsSql(current ?? rows)];
     return `SELECT ${literal(message)} FROM (${before} WHERE is_indexed EXCEPT ${after})
       WHERE ${this.#isIndexed(index)} AND (id NOT IN (SELECT id FROM (${after}))
         OR (sample <> '' AND sample IN (SELECT sample FROM (${after} EXCEPT ${before})))) LIMIT 1`;

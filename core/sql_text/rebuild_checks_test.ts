@@ -24,6 +24,15 @@ const copy = (insert: string, columns = "id TEXT PRIMARY KEY, body TEXT"): strin
 ];
 const RENUMBER = copy("SELECT id, body FROM post");
 const KEEP = copy("(rowid, id, body) SELECT rowid, id, body FROM post");
+const feed = (key: string, name = "t"): string =>
+  `CREATE TRIGGER ${name} AFTER INSERT ON post BEGIN INSERT INTO search (rowid, body) VALUES (new.${key}, new.body); END`;
+const KEYED = [
+  "CREATE TABLE post (id INTEGER PRIMARY KEY, body)",
+  "CREATE VIRTUAL TABLE search USING fts5 (body)",
+  feed("id"),
+  "INSERT INTO post VALUES (5, 'apple')",
+];
+const NEW_KEY = "number INTEGER PRIMARY KEY, body";
 const BOTS = ["CREATE TABLE bot (id INTEGER PRIMARY KEY)", "CREATE TABLE message (bot REFERENCES bot)"];
 const RENAME = ["ALTER TABLE bot RENAME TO old", BOTS[0]!, "INSERT INTO bot SELECT * FROM old"];
 const DROP = "DROP TABLE old";
@@ -81,6 +90,21 @@ const CASES: Record<string, readonly [applied: string[], migration: string[], Re
     ],
     ["DROP TRIGGER t", ...RENUMBER],
     RENUMBERED,
+  ],
+  "the trigger's key is renamed": [
+    KEYED,
+    [...copy("SELECT * FROM post", NEW_KEY), feed("number", "u")],
+    PASSES,
+  ],
+  "the trigger's key is renamed and renumbered": [
+    KEYED,
+    [...copy("SELECT NULL, body FROM post", NEW_KEY), feed("number")],
+    RENUMBERED,
+  ],
+  "another definition of the index has no effect": [
+    EXTERNAL,
+    ["CREATE VIRTUAL TABLE IF NOT EXISTS search USING fts5 (title, content = post)", ...KEEP],
+    PASSES,
   ],
   "a parent is renamed first": [BOTS, [...RENAME, DROP], DANGLING],
   "a parent with children is renamed first": [

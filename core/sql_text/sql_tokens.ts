@@ -104,10 +104,15 @@ export function withoutTrailingSpace(sql: string): string {
   return sql.slice(0, end);
 }
 
+/** Whether a character is a non-ASCII space. Before a statement, where no name can be, it counts as whitespace. */
+export function isNonAsciiSpace(text: string, at: number): boolean {
+  return text.charCodeAt(at) >= 0x80 && /\s/.test(text[at]!);
+}
+
 /** Returns the offset after any leading whitespace, comments and semicolons. */
 export function startOfStatement(sql: string): number {
   let start = skipBlank(sql, 0);
-  while (sql[start] === ";") start = skipBlank(sql, start + 1);
+  while (sql[start] === ";" || isNonAsciiSpace(sql, start)) start = skipBlank(sql, start + 1);
   return start;
 }
 

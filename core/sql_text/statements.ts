@@ -2,6 +2,7 @@ import { LIMITS } from "../base/limits.ts";
 import { parseControl } from "./control.ts";
 import {
   CLOSINGS,
+  isNonAsciiSpace,
   startOfStatement,
   tokenAt,
   type TokenKind,
@@ -159,6 +160,10 @@ export class StatementScanner {
       }
       if (this.#draft.firstWord === "INSERT" && this.#skipValues()) continue;
       const from = this.#position;
+      if (this.#draft.start === undefined && isNonAsciiSpace(this.#text, from)) {
+        this.#position += 1;
+        continue;
+      }
       const [kind, end] = tokenAt(this.#text, from);
       if (end === this.#text.length && !isFinal && GROWING.has(kind)) break;
       this.#position = end;

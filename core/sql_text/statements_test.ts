@@ -373,3 +373,13 @@ Deno.test("StatementScanner splits an INSERT like any other statement, although 
     { numRuns: 3_000, seed: 1 },
   );
 });
+
+Deno.test("a non-ASCII space between statements is skipped, because no statement starts with a name", () => {
+  const script = "\u3000SELECT 1;\u00a0-- a comment\n\u00a0\u2003DROP TABLE \u00a0t;\u00a0\n";
+  const expected = ["SELECT 1", "DROP TABLE \u00a0t"];
+  deepStrictEqual(Array.from(statementsOf(script), ({ text }) => text), expected);
+  const scanner = new StatementScanner();
+  deepStrictEqual([...script].flatMap((each) => scanner.push(each)).map(({ text }) => text), expected);
+  strictEqual(scanner.open, "nothing");
+  strictEqual(keywordOf("\u00a0; \u3000"), "");
+});

@@ -107,6 +107,11 @@ const CASES: Record<string, readonly [applied: string[], migration: string[], Re
     PASSES,
   ],
   "a parent is renamed first": [BOTS, [...RENAME, DROP], DANGLING],
+  "a parent is renamed to a name in mixed case": [
+    BOTS,
+    ['ALTER TABLE bot RENAME TO "Old"', ...RENAME.slice(1), DROP],
+    DANGLING,
+  ],
   "a parent with children is renamed first": [
     [...BOTS, "INSERT INTO bot VALUES (1)", "INSERT INTO message VALUES (1)"],
     [...RENAME, DROP],

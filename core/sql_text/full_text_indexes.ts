@@ -70,9 +70,11 @@ export function keyInTrigger(words: readonly string[], index: string): string | 
 export function clearedIndexOf(sql: string): string | undefined {
   if (!/^(?:INSERT|DELETE)$/.test(keywordOf(sql))) return undefined;
   const reader = new TokenReader(sql);
-  const verb = reader.take("insert into", "delete from");
+  const verb = reader.take("insert into", "insert or replace into", "insert or ignore into", "delete from");
   const name = verb && reader.takeQualifiedName()?.name;
   if (verb === "delete from") return reader.takeEnd() ? name : undefined;
-  const isCommand = reader.take("(") && reader.takeName() === name && reader.take(") values (", ") select");
+  if (!reader.take("(") || reader.takeName() !== name) return undefined;
+  reader.take(", rank");
+  const isCommand = reader.take(") values (", ") select");
   return isCommand && /^(?:rebuild|delete-all)$/i.test(unquote(reader.next()?.text ?? "")) ? name : undefined;
 }

@@ -23,6 +23,7 @@ const copy = (insert: string, columns = "id TEXT PRIMARY KEY, body TEXT"): strin
   "ALTER TABLE n RENAME TO post",
 ];
 const RENUMBER = copy("SELECT id, body FROM post");
+const SWAP = copy("(rowid, id, body) SELECT iif(rowid < 3, 3 - rowid, 4), * FROM post");
 const KEEP = copy("(rowid, id, body) SELECT rowid, id, body FROM post");
 const feed = (key: string, name = "t"): string =>
   `CREATE TRIGGER ${name} AFTER INSERT ON post BEGIN INSERT INTO search (rowid, body) VALUES (new.${key}, new.body); END`;
@@ -45,11 +46,7 @@ const [PASSES, RENUMBERED, DANGLING] = [
 const CASES: Record<string, readonly [applied: string[], migration: string[], RegExp, later?: string[]]> = {
   "a gap closes": [EXTERNAL, RENUMBER, RENUMBERED],
   "rowids are copied": [EXTERNAL, KEEP, PASSES],
-  "rows change places": [
-    EXTERNAL,
-    copy("(rowid, id, body) SELECT iif(rowid < 3, 3 - rowid, 4), * FROM post"),
-    RENUMBERED,
-  ],
+  "rows change places": [EXTERNAL, SWAP, RENUMBERED],
   "an indexed row is omitted": [
     EXTERNAL,
     copy("(rowid, id, body) SELECT rowid, * FROM post LIMIT 2"),
@@ -63,6 +60,16 @@ const CASES: Record<string, readonly [applied: string[], migration: string[], Re
   "only unindexed rows move": [index("content = post", FIRST_TWO), RENUMBER, PASSES],
   "the index has no sizes": [index("content = post, columnsize = 0"), RENUMBER, RENUMBERED],
   "the index is rebuilt afterward": [EXTERNAL, [...RENUMBER, REBUILD], PASSES],
+  "the command has a conflict clause": [
+    EXTERNAL,
+    [...SWAP, "INSERT OR REPLACE INTO search (search) VALUES ('rebuild')"],
+    PASSES,
+  ],
+  "the command has a rank": [
+    EXTERNAL,
+    [...SWAP, "INSERT INTO search (search, rank) VALUES ('rebuild', NULL)"],
+    PASSES,
+  ],
   "the index is rebuilt too early": [EXTERNAL, [REBUILD, ...RENUMBER], RENUMBERED],
   "the index is rebuilt later": [EXTERNAL, RENUMBER, PASSES, [REBUILD]],
   "the index is dropped later": [EXTERNAL, RENUMBER, PASSES, ["DROP TABLE search"]],

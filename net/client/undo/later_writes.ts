@@ -20,6 +20,8 @@ export interface LaterWrites {
 const LATER_ENTRIES_MAX = 100_000;
 /** The keys of the changed rows are held in memory. */
 const LATER_ROWS_MAX = 5_000_000;
+/** Keeps a leading byte order mark, as a query's result does. */
+const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Identifies a row. Keys that differ only in their type or in invalid text get the same ID, which can only cause a refusal. */
 export function rowId(table: string, key: readonly SqlValue[]): string {
@@ -83,6 +85,6 @@ function valuesOf(key: Json): SqlValue[] {
   return Object.keys(key).sort().map((name) => {
     const cell = key[name];
     const isInvalidText = typeof cell === "object" && cell !== null && "text" in cell;
-    return isInvalidText ? new TextDecoder().decode(decodeValue(cell.text) as Uint8Array) : decodeValue(cell);
+    return isInvalidText ? DECODER.decode(decodeValue(cell.text) as Uint8Array) : decodeValue(cell);
   });
 }

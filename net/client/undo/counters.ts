@@ -18,7 +18,7 @@ import {
   valueLists,
 } from "./sql_parts.ts";
 import type { Phases, Step } from "./steps.ts";
-import { nameAt, type Tokens, type Trigger, TriggerRows, updateOf } from "./trigger_text.ts";
+import { isWord, nameAt, type Tokens, type Trigger, TriggerRows, updateOf } from "./trigger_text.ts";
 import type { UndoChoices } from "./undo_choices.ts";
 
 /** An insert trigger's assignment to a counter. */
@@ -154,10 +154,12 @@ async function counterOf(
   const isUncertain = `${choices.keepEdited ? "0" : hasOp("'update'")} OR ${
     checksAllRows ? isUntouched : "0"
   }`;
+  const isAdjusted = `is_certain AND ${hasOp("'update', 'delete'")}`;
+  const mayAdjust = rows === undefined || terms.every((term) => term.isRecount || hasFixedShares(term, rows));
   const remedies: Remedy[] = [{ option: "leave", table }, { option: "restore", table }];
   const after: Step[] = [add("undone", "amount"), {
     rows: `SELECT ${rowLabel(table, keys, numbered("d.k", keys))} FROM ${differences} ` +
-      `WHERE NOT is_certain AND (${isUncertain})`,
+      `WHERE NOT is_certain AND (${isUncertain}) OR ${mayAdjust ? "0" : isAdjusted}`,
     problem: `the value that triggers would give ${table}.${column} is uncertain`,
     remedies,
   }];
@@ -168,11 +170,28 @@ async function counterOf(
         `UPDATE ${rows.table} AS t SET ${quoteName(column)} = ${
           current(column)
         } + d.amount FROM ${differences} ` +
-        `WHERE is_certain AND ${hasOp("'update', 'delete'")} AND ` +
+        `WHERE ${isAdjusted} AND ` +
         keys.map((each, at) => `${current(each)} = d.k${at}`).join(" AND "),
     });
   }
   return { rows, table, column, before, after };
+}
+
+/**
+ * Whether a row's share depends on that row alone. If it also depends on other values, such as a price, its present
+ * share may not be the one that the trigger once added.
+ */
+function hasFixedShares({ trigger, amount, where }: Term, { rows: { facts } }: RowSteps): boolean {
+  const identifying = facts.uniqueKeys.flatMap(({ columns }) => columns);
+  const changing = [...facts.stored, ...facts.generated].filter((name) => !identifying.includes(name)).map(
+    foldCase,
+  );
+  const tokens = [...trigger.when, ...amount, ...where];
+  return !tokens.some((token, at) =>
+    isWord(token, "select") ||
+    (changing.includes(nameAt(tokens, at)) &&
+      !(isWord(tokens[at - 1], ".") && nameAt(tokens, at - 2) === "new"))
+  );
 }
 
 /** Whether the undo may change the sums of rows that the entry did not touch, in a way that would run a trigger. */

@@ -38,10 +38,36 @@ export function derivedValueSteps(
       for (const steps of groups.filter(({ rows }) => foldCase(rows.table) === trigger.table)) {
         if (counted.length === 0) before.push(changedInputs(trigger, statement, steps, remedies));
         after.push(staleAggregates(trigger, statement, steps, counted, remedies));
+        if (mayHaveWritten(statement, groups, counted)) after.push(unrestoredSources(trigger, target, steps));
       }
     }
   }
   return { before: before.flat(), after: after.flat() };
+}
+
+/** Whether the entry has changes that the statement may have made, other than to counters. */
+function mayHaveWritten(
+  statement: TriggerStatement,
+  groups: readonly RowSteps[],
+  counted: readonly string[],
+): boolean {
+  const assigned = updateOf(statement)?.assignments.map(({ column }) => column)
+    .filter((column) => !counted.includes(column));
+  return groups.some(({ rows: { table, counts, updatedColumns } }) => {
+    if (foldCase(table) !== statement.targets[0]) return false;
+    const updated = Array.from(updatedColumns, foldCase);
+    return assigned?.some((column) => counts.deleted > 0 || updated.includes(column)) ?? true;
+  });
+}
+
+/** Rejects a row that the undo leaves out, because what the trigger wrote for that row would still be reverted. */
+function unrestoredSources({ event, table, object }: Trigger, target: string, steps: RowSteps): Check[] {
+  // An update trigger that writes its own table normally sets a column of the same row, which is left out with it.
+  if (event === "INSERT" || (event === "UPDATE" && target === table)) return [];
+  const problem = `the trigger ${object.name} changed ${target} for rows that are not restored`;
+  const check = steps.check(`op = '${event === "DELETE" ? "omitted" : "skipped"}'`, problem);
+  const options = target === table ? ["restore"] as const : ["leave", "restore"] as const;
+  return [{ ...check, remedies: options.map((option) => ({ option, table: target })) }];
 }
 
 /** Rejects a row in which the undo reverts one of a statement's inputs, and a later write changed another. */

@@ -17,7 +17,7 @@ import { sequenceSteps } from "./sequences.ts";
 import { joined } from "./sql_parts.ts";
 import type { Check, Conflict, Phases, Step } from "./steps.ts";
 import { triggersIn } from "./trigger_text.ts";
-import { suspensionSteps } from "./triggers.ts";
+import { requireReinsertable, suspensionSteps } from "./triggers.ts";
 import { selectTables, type UndoChoices } from "./undo_choices.ts";
 import { capitalsTable, keyConflicts, readUniqueKeys } from "./unique_keys.ts";
 import { virtualTableSteps } from "./virtual_tables.ts";
@@ -72,6 +72,7 @@ export class UndoPlanner {
     // The summary matches rows by rowid, and the feed by key. They can disagree on which triggers matter.
     const writes = { ...summary, tables: [...tables, ...rows.map((each) => writesTo(each, counters))] };
     const { triggers, written, virtual } = selectTables(writes, schema, current, choices);
+    requireReinsertable(triggers, current.objects, groups);
     const indexes = await virtualTableSteps(
       { read, index, schema, omitted: summary.omitted, readGroups },
       virtual,
@@ -95,8 +96,7 @@ export class UndoPlanner {
     const leaveRemedy = ({ rows: { table } }: RowSteps): Remedy[] =>
       triggers.derived.has(foldCase(table)) ? [{ option: "leave", table }] : [];
     const foldsUnicode = groups.some(({ facts }) => facts.uniqueKeys.some((key) => key.foldsUnicode));
-    const skips = choices.skipConflicts === true;
-    const preparation = preparationSteps(rows, current);
+    const [skips, preparation] = [choices.skipConflicts === true, preparationSteps(rows, current)];
     const changes: Step[] = [
       ...foldsUnicode ? capitalsTable() : [],
       ...parents.flatMap(({ before }) => before),

@@ -4,8 +4,9 @@
  */
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
+import type { ChangedRows } from "./changed_rows.ts";
 import type { TableCounts } from "./log_entries.ts";
-import { UndoRefused } from "./refusal.ts";
+import { ROLLBACK, UndoRefused } from "./refusal.ts";
 import type { SchemaObject } from "./schema.ts";
 import type { Phases, Write } from "./steps.ts";
 import { type Trigger, triggersIn } from "./trigger_text.ts";
@@ -84,6 +85,31 @@ export function planTriggers(
     throw new UndoRefused(reason, [{ option: "leave", table: oneWay }]);
   }
   return { all, reduced, maintained, derived };
+}
+
+/**
+ * Rows that exchange unique values are deleted and inserted again. Their update triggers therefore do not run, and
+ * their delete triggers could remove rows that nothing restores.
+ * @throws UndoRefused if a trigger of such a table must maintain an ordinary table
+ */
+export function requireReinsertable(
+  { all, maintained }: TriggerPlan,
+  objects: readonly SchemaObject[],
+  groups: readonly ChangedRows[],
+): void {
+  const shifted = groups.filter(({ hasShiftedValues }) => hasShiftedValues).map(({ table }) =>
+    foldCase(table)
+  );
+  const isVirtual = (target: string): boolean =>
+    objects.some(({ type, name }) => type === "virtual" && foldCase(name) === target);
+  for (const { object, statements } of all.filter(({ table }) => shifted.includes(table))) {
+    const left = statements.flatMap(({ targets }) => targets)
+      .find((target) => maintained.has(target) && !isVirtual(target));
+    if (left === undefined) continue;
+    const reason =
+      `rows of ${object.table} exchange unique values, so the trigger ${object.name} cannot maintain ${left}`;
+    throw new UndoRefused(reason, ROLLBACK);
+  }
 }
 
 /** Whether the entry added rows to a table that triggers only append to. The user may want to keep such a record. */

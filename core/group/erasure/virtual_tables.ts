@@ -169,9 +169,10 @@ class Fts5Purge {
     return [
       this.#createWords("instance"),
       `CREATE TABLE temp.indexed_rows AS SELECT DISTINCT doc FROM temp.words ${withoutWords}`,
-      `CREATE VIRTUAL TABLE temp.expected USING fts5(${contentlessArgumentsOf(this.#sql)})`,
-      "CREATE VIRTUAL TABLE temp.expected_words USING fts5vocab(temp, expected, instance)",
-      this.#insertIndexedRows("temp.expected"),
+      // FTS5 rejects a table that has a column's name.
+      `CREATE VIRTUAL TABLE temp.erasure_expected USING fts5(${contentlessArgumentsOf(this.#sql)})`,
+      "CREATE VIRTUAL TABLE temp.expected_words USING fts5vocab(temp, erasure_expected, instance)",
+      this.#insertIndexedRows("temp.erasure_expected"),
     ];
   }
 

@@ -16,7 +16,7 @@ export interface MemberErasure {
 export interface ErasureCopy extends ErasureStep {
   readonly name: string;
   readonly isDropped: boolean;
-  /** False if only its truncated name suggests that it is a copy. */
+  /** False if it may be a copy of another database. */
   readonly isCertain: boolean;
   /** Whether another cluster left it in the archive, so that this cluster cannot erase it. */
   readonly isForeign: boolean;

@@ -148,6 +148,7 @@ export class ArchiveWriter {
 
   /** Called when the entry being published drops or replaces a database. */
   onGone(database: Database): void {
+    this.eraser.onGone(database);
     const isWorthKeeping = database.visibleFrom !== undefined && database.pageCount > 0;
     // A branch that this node has not copied yet cannot be read.
     if (

@@ -18,6 +18,8 @@ export interface Copy {
   readonly isForeign?: true;
 }
 
+type CopySource = Pick<ArchiveEraser, "namesWith" | "dropIndex" | "forgottenCopies">;
+
 /** A client can generate a copy's name, and object stores accept a clock that is wrong by this much. */
 const CLOCK_ERROR_MS = 15 * 60_000;
 
@@ -61,11 +63,15 @@ export class Copies {
     return [...known, ...unfinished.flatMap(({ name }) => this.#droppedCopy(name) ?? [])];
   }
 
-  /** Returns the dropped copies that only the archive knows. */
-  async inArchive(eraser: Pick<ArchiveEraser, "namesWith" | "dropIndex">): Promise<Copy[]> {
+  /**
+   * Returns the dropped copies that only the archive knows.
+   * @param isFinal whether to search all dropped databases too, which is slow, and so precedes only a confirmation
+   */
+  async inArchive(eraser: CopySource, isFinal: boolean): Promise<Copy[]> {
     const names = new Set([...this.#releasedNames, ...await eraser.namesWith(copyPrefixOf(this.#row.name))]);
+    const named = [...names].flatMap((name) => this.#droppedCopy(name) ?? []);
     const found: Copy[] = [];
-    for (const copy of [...names].flatMap((name) => this.#droppedCopy(name) ?? [])) {
+    for (const copy of [...isFinal ? await this.#forgotten(eraser) : [], ...named]) {
       try {
         const droppedAt = await eraser.dropIndex(copy.name);
         if (droppedAt > 0) found.push({ ...copy, droppedAt });
@@ -75,6 +81,17 @@ export class Copies {
       }
     }
     return found;
+  }
+
+  /** Returns the copies of an unknown original, unless they are too new to have had this name before the erasure. */
+  async #forgotten(eraser: CopySource): Promise<Copy[]> {
+    const { databaseId, index } = this.#row;
+    const before = this.#store.get(databaseId ?? 0)?.namedAt(index ?? Infinity) ?? index ?? Infinity;
+    const isKnown = (id: DatabaseId): boolean =>
+      id === databaseId || this.#store.get(id)?.isVisibleAt(this.#store.publishedIndex) ||
+      this.#known.some((known) => known.id === id);
+    return (await eraser.forgottenCopies()).filter(({ databaseId: id }) => id < before && !isKnown(id))
+      .map(({ name }) => ({ name, certainty: "possible", databaseId: null, droppedAt: 0 }));
   }
 
   /** Returns the copy that had this name, unless the name's database is known, or is no such copy. */

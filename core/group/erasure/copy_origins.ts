@@ -3,7 +3,7 @@ import { automaticEnding } from "../../codec/automatic_ending.ts";
 import { hasHash, isUndoneNameOf, originalOf } from "../../base/names/undone_name.ts";
 import type { CatalogDatabase, Naming } from "../../pages/catalog.ts";
 
-/** `possible` means that only a truncated name suggests it. */
+/** `possible` means that its name is truncated, or that its original is unknown. */
 export type Certainty = "certain" | "possible";
 
 /**

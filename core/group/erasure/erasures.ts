@@ -310,7 +310,7 @@ export class Erasures {
     if (this.#archive !== undefined && archive?.state === "done") {
       try {
         const eraser = await this.#archive.eraserFor(row.name, 0, clock.nowMs() + LEASE_MS);
-        for (const copy of await search.inArchive(eraser)) found.push(copy);
+        for (const copy of await search.inArchive(eraser, own.isDone)) found.push(copy);
       } catch (error) {
         archive = { state: "blocked", reason: `its copies cannot be listed: ${messageOf(error)}` };
       }

@@ -1,3 +1,4 @@
+import { isUndoneName } from "../../../core/base/names/undone_name.ts";
 import type { Erasure, ErasureStep } from "../../client/mod.ts";
 import { shellQuote } from "../backup/shell_word.ts";
 import { sleep } from "../cluster/development_cluster.ts";
@@ -54,7 +55,7 @@ export async function runErase(
     `Erasure of ${what}, begun at ${erasure.began.toISOString()}`,
     ...stepLines(erasure),
     ...erasure.copies.flatMap((copy) => copyLines(copy, command)),
-    "walraft cannot know your own branches, backups and exports, or a copy that you named and then dropped.",
+    "walraft cannot know your own branches, backups and exports, or a copy that you named and then reused.",
     "Not checked either: replicas, removed nodes, former clusters and old bucket versions.",
   ];
   output.stdout(`${lines.join("\n")}\n`);
@@ -127,7 +128,8 @@ function copyLines(copy: Erasure["copies"][number], command: (words: string) => 
     line("copy", `${state === "blocked" ? "NOT ERASED" : state}: ${subject}${text}`),
     ...details.map((detail) => line("", detail)),
   ];
-  const doubt = certain ? "" : " may be a copy, but its name is truncated";
+  const cause = isUndoneName(name) ? "its name is truncated" : "the record of its original is gone";
+  const doubt = certain ? "" : ` may be a copy, but ${cause}`;
   if (state === "done") {
     return describe(`${doubt}; it was erased too${dropped ? "" : ", but keeps its live rows"}`);
   }

@@ -79,6 +79,41 @@ Deno.test("a dropped copy is found among the archive's names, and a truncated na
   deepStrictEqual(codes.map(({ code }) => code), [0, 1]);
 });
 
+Deno.test("a named copy that was dropped and forgotten keeps an erasure from being confirmed", async () => {
+  await using scene = await start(1);
+  const { cluster, client } = scene;
+  const keepAndDrop = async (database: string, keepAs: string): Promise<void> => {
+    await scene.rollBack(database, { keepAs });
+    await cluster.advance(3_000, 100);
+    await cluster.finish(client.dropDatabase(keepAs));
+    await cluster.advance(3_000, 100);
+  };
+  for (const name of ["neighbor", "mine", "gone"]) await scene.run("CREATE TABLE other (a)", name);
+  await scene.erase({ database: "gone" });
+  await keepAndDrop("neighbor", "theirs");
+  for (const name of ["mine", "gone"]) await cluster.finish(client.dropDatabase(name));
+  await scene.erase();
+  await scene.expireLog();
+  // The leader knows whose copy it was, and later that it is newer than the database.
+  strictEqual((await scene.erase({ status: true })).code, 0);
+  forgetDrops(scene);
+  strictEqual((await scene.erase({ status: true })).code, 0);
+  await scene.erase({ database: "theirs" });
+
+  await scene.run(FILL);
+  await keepAndDrop("shop", "mine");
+  await scene.run("DELETE FROM note");
+  forgetDrops(scene);
+  await scene.erase();
+  await scene.expireLog();
+  const { code, text } = await scene.erase({ status: true });
+  deepStrictEqual([code, await copiesOf(scene, "shop"), await scene.follow(text)], [1, ["mine?"], []], text);
+  match(text, /mine \(dropped\) may be a copy, but the record of its original is gone/);
+  await scene.erase({ database: "mine" });
+  await scene.expireLog();
+  deepStrictEqual([(await scene.erase({ status: true })).code, scene.inArchive()], [0, []]);
+});
+
 Deno.test("a restored copy is identified by its name, and so is a copy of a copy", async () => {
   await using scene = await start(1, { hasArchive: false });
   const [short, truncated] = [undoneName("shop", 0, 1), undoneName(LONG, 0, 1)];

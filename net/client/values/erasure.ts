@@ -28,7 +28,7 @@ export interface Erasure {
   readonly copies: readonly (ErasureStep & {
     readonly name: string;
     readonly dropped: boolean;
-    /** False if only its truncated name suggests that it is a copy. */
+    /** False if it may be a copy of another database. */
     readonly certain: boolean;
     /** Whether another cluster left it in the archive, so that this cluster cannot erase it. */
     readonly foreign: boolean;

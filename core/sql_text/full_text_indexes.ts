@@ -2,6 +2,7 @@
 import { foldCase, tokensOf, unquote } from "./sql_tokens.ts";
 import { keywordOf } from "./statements.ts";
 import { TokenReader } from "./token_reader.ts";
+import { argumentsOf, virtualTableOf } from "./virtual_table.ts";
 
 /** The rows that an index's rowids refer to. */
 export interface IndexedRows {
@@ -25,35 +26,22 @@ export function wordsOf(sql: string): string[] {
 
 /** Returns undefined unless the statement creates an FTS5 table. */
 export function fullTextIndexOf(sql: string): FullTextIndex | undefined {
-  const reader = new TokenReader(sql);
-  if (!reader.take("create virtual table")) return undefined;
-  reader.take("if not exists");
-  reader.takeQualifiedName();
-  if (!reader.take("using") || reader.takeName() !== "fts5" || !reader.take("(")) return undefined;
-  const parts: string[][] = [[]];
-  for (let token = reader.next(); token !== undefined && token.depth > 0; token = reader.next()) {
-    if (token.text === ",") parts.push([]);
-    else parts.at(-1)!.push(foldCase(unquote(token.text)));
-  }
-  const option = (name: string): string | undefined =>
-    parts.find(([first, second]) => first === name && second === "=")?.[2];
-  const columns = parts.flatMap(([name, second]) => name === undefined || second === "=" ? [] : name);
-  const table = option("content");
+  const { module, options } = virtualTableOf(sql) ?? {};
+  if (module !== "fts5" || options === undefined) return undefined;
+  const columns = argumentsOf(sql, module).filter(({ option }) => option === undefined)
+    .map(({ tokens }) => foldCase(unquote(tokens[0]!.text)));
+  const table = foldCase(options.get("content") ?? "");
+  const key = foldCase(options.get("content_rowid") ?? "rowid");
   return {
-    content: table ? { table, key: option("content_rowid") ?? "rowid", columns } : undefined,
-    hasSizes: option("columnsize") !== "0",
+    content: table === "" ? undefined : { table, key, columns },
+    hasSizes: options.get("columnsize") !== "0",
   };
 }
 
 /** Returns the arguments of a contentless index that has the same columns and words as the one that `sql` creates. */
 export function contentlessArgumentsOf(sql: string): string {
-  const parts: string[][] = [[]];
-  for (const { text, depth } of tokensOf(sql)) {
-    if (depth > 0 && text === ",") parts.push([]);
-    else if (depth > 0) parts.at(-1)!.push(text);
-  }
-  const kept = parts.filter(([name = "", second]) => second !== "=" || !foldCase(name).startsWith("content"));
-  return [...kept.map((words) => words.join(" ")), "content = ''"].join(", ");
+  const kept = argumentsOf(sql, "fts5").filter(({ option }) => !option?.startsWith("content"));
+  return [...kept.map(({ tokens }) => tokens.map(({ text }) => text).join(" ")), "content = ''"].join(", ");
 }
 
 /** Returns the column that a trigger stores as the index's rowid, as in `INSERT INTO i (rowid, a) VALUES (new.id, …)`. */

@@ -19,6 +19,18 @@ Deno.test("virtualTableOf() finds the module and options only among the tokens",
         tokenize: "x content=y",
       },
     ],
+    ["t USING fts5(a, C = b, content_ = id, co = '', COL = 0, t = ascii, tokend = 1)", "t", "fts5", {
+      content: "",
+      content_rowid: "id",
+      columnsize: "0",
+      tokenize: "ascii",
+      tokendata: "1",
+    }],
+    ["t USING fts5(a, contentl = 1, contentless_u = 1)", "t", "fts5", {
+      contentless_delete: "1",
+      contentless_unindexed: "1",
+    }],
+    ["t USING fts4(a, cont = b)", "t", "fts4", { cont: "b" }],
     ["t USING own(a CHECK (content = 1), f(b, content = 2))", "t", "own", {}],
     ["t USING dbstat", "t", "dbstat", {}],
   ];

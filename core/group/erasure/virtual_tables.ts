@@ -13,6 +13,8 @@ export type Run = (...texts: string[]) => Promise<WriteResponse>;
 const NO_CASCADES = "PRAGMA foreign_keys = OFF";
 /** One more than the cells of an R-Tree node. */
 const CELLS_TO_SPLIT = 52;
+/** The bytes 1 to 255 in hexadecimal, so that `instr` returns a byte's value. */
+const BYTES_FROM_1 = Uint8Array.from({ length: 255 }, (_, at) => at + 1).toHex();
 
 /** @param sql the table's definition */
 export async function purgeVirtualTable(table: string, sql: string, run: Run): Promise<void> {
@@ -122,19 +124,27 @@ class Fts5Purge {
   async #hasStaleWord(): Promise<boolean> {
     if (this.#content === "own") return false;
     const words = this.#createWords("instance");
-    if (this.#content === "none") {
-      // A `delete` command with the wrong values removes the row, but not its words.
-      return this.#hasSizes &&
-        await this.#findsRow(
-          words,
-          `SELECT 1 FROM temp.words WHERE doc NOT IN (SELECT id FROM ${this.#shadow("docsize")})`,
-        );
-    }
+    if (this.#content === "none") return await this.#findsRow(words, this.#selectSurplus());
     if (!await this.#findsRow(words, "SELECT 1 FROM temp.words") || await this.#equalsContent()) return false;
     return await this.#findsRow(
       ...this.#createExpected(),
       "SELECT term, doc FROM temp.words EXCEPT SELECT term, doc FROM temp.expected_words",
     );
+  }
+
+  /**
+   * Returns a query that selects a row if the index has more rows or words than FTS5 has counted. A `delete` command
+   * with the wrong values lowers the counts, but leaves the words.
+   */
+  #selectSurplus(): string {
+    if (!this.#hasSizes) {
+      // This record has the number of rows, and then each column's number of words.
+      const counted = `SELECT total(${sumOfVarints("block")}) FROM ${this.#shadow("data")} WHERE id = 1`;
+      return `SELECT 1 WHERE (SELECT count(DISTINCT doc) + count(*) FROM temp.words) > (${counted})`;
+    }
+    const sizes = this.#shadow("docsize");
+    return `SELECT 1 FROM temp.words WHERE doc NOT IN (SELECT id FROM ${sizes}) UNION ALL
+      SELECT 1 WHERE (SELECT count(*) FROM temp.words) > (SELECT total(${sumOfVarints("sz")}) FROM ${sizes})`;
   }
 
   /** This check is quicker than a second index, but it also fails if the index omits rows. */
@@ -195,6 +205,16 @@ class Fts5Purge {
     const { fields } = await this.#run(...texts.slice(0, -1), `SELECT 1 FROM (${texts.at(-1)}) LIMIT 1`);
     return parseFields<{ results: { rows: unknown[] }[] }>(fields.bytes).results.at(-1)!.rows.length > 0;
   }
+}
+
+/** Returns an expression that adds up a blob's varints. Each byte has 7 bits of a number, whose last byte is below 128. */
+function sumOfVarints(blob: string): string {
+  const byte = `instr(x'${BYTES_FROM_1}', substr(${blob}, at, 1))`;
+  return `(WITH RECURSIVE decoded (at, high, sum) AS (
+      SELECT 1, 0, 0 UNION ALL
+      SELECT at + 1, iif(${byte} < 128, 0, (high + ${byte} - 128) * 128), iif(${byte} < 128, sum + high + ${byte}, sum)
+      FROM decoded WHERE at <= length(${blob})
+    ) SELECT max(sum) FROM decoded)`;
 }
 
 function commandFor(table: string, command: string): string {

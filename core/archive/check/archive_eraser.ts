@@ -1,11 +1,7 @@
 import { NodeError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { isUndoneName } from "../../base/names/undone_name.ts";
-import type { Database } from "../../pages/database.ts";
-import type { PageStore } from "../../pages/page_store.ts";
 import type { ErasureStep } from "../../service/erasure.ts";
 import { decodeDropNote } from "../drop_note.ts";
-import { goneNames } from "../gone_names.ts";
 import { SNAPSHOT_LEVEL } from "../names.ts";
 import { lastWhere } from "../restore_plan.ts";
 import type { ArchiveLease } from "../write/archive_lease.ts";
@@ -13,26 +9,29 @@ import type { DatabaseArchive } from "../write/database_archive.ts";
 import { readHeader } from "../write/newest_file.ts";
 import { type Directory, inDeletionOrder, listDirectory } from "./directory.ts";
 import { type ListedFile, newestOf } from "./expired_files.ts";
+import type { NamedCopies } from "./named_copies.ts";
 import { findVerificationFailure, type VerifyDeps } from "./verify.ts";
 
 interface ArchiveEraserDeps extends VerifyDeps {
   readonly lease: Pick<ArchiveLease, "owner" | "standingOf" | "othersMayWriteMs" | "requireValid">;
-  readonly pages: Pick<PageStore, "find" | "recentDrops">;
   readonly clusterHash: number;
+  readonly namedCopies: NamedCopies;
   readonly archiveOf: (name: string) => DatabaseArchive;
 }
 
 /**
- * Deletes the archived states of a name that precede an index. It stores no progress: each call reads from the
- * files' headers what is left to do. The archive must be complete up to that index.
+ * Deletes the archived states of a name that precede an index. It keeps no state: each call reads from the files'
+ * headers what is left to do. The archive must be complete up to that index.
  */
 export class ArchiveEraser {
   readonly #deps: ArchiveEraserDeps;
-  /** The dropped names that were found to be no rollback copies. Each one costs two requests to check. */
-  readonly #ordinaryNames = new Set<string>();
 
   constructor(deps: ArchiveEraserDeps) {
     this.#deps = deps;
+  }
+
+  get namedCopies(): NamedCopies {
+    return this.#deps.namedCopies;
   }
 
   /** The index at which this cluster took the archive from another history, or 0. No earlier index may be erased. */
@@ -64,30 +63,6 @@ export class ArchiveEraser {
   /** Returns the names with this prefix that have a directory in the archive. */
   namesWith(prefix: string): Promise<string[]> {
     return Array.fromAsync(this.#deps.store.listDirectories(prefix), (rest) => prefix + rest);
-  }
-
-  /**
-   * Returns the rollback copies that had a name chosen by the user, and whose drop this process does not remember.
-   * Their files do not record the original.
-   */
-  async forgottenCopies(): Promise<{ name: string; databaseId: number }[]> {
-    const { store, pages } = this.#deps;
-    const found = [];
-    for await (const name of goneNames(store, pages)) {
-      if (isUndoneName(name) || this.#ordinaryNames.has(name) || pages.recentDrops.get(name) !== undefined) {
-        continue;
-      }
-      const newest = newestOf((await listDirectory(store, name)).files);
-      const header = newest && await readHeader(store, name, newest);
-      if (header?.isUndone) found.push({ name, databaseId: header.databaseId });
-      else this.#ordinaryNames.add(name);
-    }
-    return found;
-  }
-
-  /** Call when a database is dropped, because a rollback copy may have reused a name. */
-  onGone({ name, names = [] }: Pick<Database, "name" | "names">): void {
-    for (const each of [{ name }, ...names]) this.#ordinaryNames.delete(each.name);
   }
 
   /** @param isDropped whether the database was dropped at `index`, so that no file needs a replacement */

@@ -34,6 +34,7 @@ async function start() {
   const archiveOf = (name: string) =>
     archives.getOrInsertComputed(name, () =>
       new DatabaseArchive({
+        namedCopies: { add() {}, forget() {} },
         ...{ ...node.deps, lease, windowsMs: [], history: node.memory.history, clusterHash: CLUSTER_HASH },
         ...{ archivedIndex: () => 0, hasSpareRequests: () => false, onLoss: () => Promise.resolve() },
       }, name));

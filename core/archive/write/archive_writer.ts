@@ -11,6 +11,7 @@ import type { ArchiveExecutors } from "../archive_executors.ts";
 import type { ArchiveOptions } from "../archive_options.ts";
 import { ArchiveEraser } from "../check/archive_eraser.ts";
 import { DailyCheck } from "../check/daily_check.ts";
+import { NamedCopies } from "../check/named_copies.ts";
 import { goneNames } from "../gone_names.ts";
 import type { ArchiveMemory } from "../history/archive_memory.ts";
 import { foreignFiles, type IsForeign } from "../history/foreign_files.ts";
@@ -56,6 +57,7 @@ export class ArchiveWriter {
   readonly #deps: ArchiveWriterDeps;
   readonly #archives = new RecentMap<string, DatabaseArchive>(LIMITS.archivesKnownMax);
   readonly #lastStates: LastStates;
+  readonly #namedCopies: NamedCopies;
   readonly #patrol: Patrol;
   #loss: Loss | undefined;
   #isForeign: IsForeign | undefined;
@@ -76,7 +78,8 @@ export class ArchiveWriter {
     const archiveOf = (name: string): DatabaseArchive => this.#archiveOf(name);
     const checking = { ...deps, archiveOf, foreignFiles: () => this.#foreignFiles() };
     this.check = new DailyCheck(checking, check);
-    this.eraser = new ArchiveEraser({ ...checking, clusterHash: clusterHashOf(deps.clusterId) });
+    const namedCopies = this.#namedCopies = new NamedCopies(deps);
+    this.eraser = new ArchiveEraser({ ...checking, namedCopies, clusterHash: clusterHashOf(deps.clusterId) });
     this.#patrol = new Patrol({
       ...deps,
       periodMs: PATROL_PERIODS * periods.leaseRenewalMs,
@@ -148,7 +151,6 @@ export class ArchiveWriter {
 
   /** Called when the entry being published drops or replaces a database. */
   onGone(database: Database): void {
-    this.eraser.onGone(database);
     const isWorthKeeping = database.visibleFrom !== undefined && database.pageCount > 0;
     // A branch that this node has not copied yet cannot be read.
     if (
@@ -199,6 +201,7 @@ export class ArchiveWriter {
       archivedIndex: () => this.lease.progress.index,
       hasSpareRequests: () => this.backlog.hasSpareRequests,
       foreignFiles: () => this.#foreignFiles(),
+      namedCopies: this.#namedCopies,
       onLoss: (database) => this.#onLoss(database),
     }, name);
     this.#archives.set(name, archive);

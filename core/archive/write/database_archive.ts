@@ -6,6 +6,7 @@ import type { Database, View } from "../../pages/database.ts";
 import { changeIndexOf, fileShapeOf } from "../../pages/file_shape.ts";
 import type { PageStore } from "../../pages/page_store.ts";
 import type { ArchiveExecutors } from "../archive_executors.ts";
+import type { NamedCopies } from "../check/named_copies.ts";
 import { writeDropNote } from "../drop_note.ts";
 import { type IsForeign, markOf } from "../history/foreign_files.ts";
 import type { OwnHistory } from "../history/own_history.ts";
@@ -38,6 +39,7 @@ interface DatabaseArchiveDeps {
   /** Whether the request budget allows reading the previous file's header before each write. */
   readonly hasSpareRequests: () => boolean;
   readonly foreignFiles: () => Promise<IsForeign>;
+  readonly namedCopies: Pick<NamedCopies, "add" | "forget">;
   /** Reports that files of the database were deleted. */
   readonly onLoss: (name: string) => Promise<void>;
 }
@@ -120,7 +122,7 @@ export class DatabaseArchive {
   async writeSnapshot({ header, view }: ArchivedView): Promise<void> {
     const file = { level: SNAPSHOT_LEVEL, first: 1, last: header.last };
     const whole = { ...header, first: 1, ...header.stamp && { stamp: { ...header.stamp, base: 0 } } };
-    await this.#put(file, await makeFile(this.#deps.pool, view, whole, "all"), header.timeMs);
+    await this.#put(file, await makeFile(this.#deps.pool, view, whole, "all"), header);
   }
 
   /**
@@ -211,6 +213,7 @@ export class DatabaseArchive {
         this.#deps.lease.requireValid();
         await this.#deps.store.remove(objects.map(({ name }) => name));
       }
+      if (isLast) this.#deps.namedCopies.forget(this.#name);
     });
   }
 
@@ -311,7 +314,7 @@ export class DatabaseArchive {
     for (const file of files) {
       // Writers compete only for the first file in the plan. If one of the other files already exists,
       // continue.
-      if (!await this.#put(file, file, header.timeMs) && file === files[0]) return undefined;
+      if (!await this.#put(file, file, header) && file === files[0]) return undefined;
     }
     changed.archived(id, header.index);
     const { level, first, last } = plan[0] as PlannedFile;
@@ -431,9 +434,14 @@ export class DatabaseArchive {
     return changes.pages;
   }
 
-  #put(file: ArchiveFile, { chunks }: FileChunks, timeMs: Milliseconds): Promise<boolean> {
-    this.#deps.lease.requireValid();
-    return this.#deps.store.put(fileName(this.#name, file), chunks, timeMs);
+  async #put(file: ArchiveFile, { chunks }: FileChunks, header: LtxHeader): Promise<boolean> {
+    const { lease, store, namedCopies } = this.#deps;
+    lease.requireValid();
+    try {
+      return await store.put(fileName(this.#name, file), chunks, header.timeMs);
+    } finally {
+      if (header.isUndone) namedCopies.add(this.#name, header.databaseId);
+    }
   }
 
   #failure(reason: string): NodeError {

@@ -30,6 +30,7 @@ function start(windowsMs: number[] = []) {
   };
   const newLeader = () =>
     new DatabaseArchive({
+      namedCopies: { add() {}, forget() {} },
       ...{ ...node.deps, lease, windowsMs, history: node.memory.history, clusterHash: CLUSTER_HASH },
       archivedIndex: () => state.archivedIndex,
       hasSpareRequests: () => state.hasSpare,

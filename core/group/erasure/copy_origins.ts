@@ -1,9 +1,9 @@
 /** Decides whether a database is a rollback copy of another. */
 import { automaticEnding } from "../../codec/automatic_ending.ts";
-import { hasHash, isUndoneNameOf, originalOf } from "../../base/names/undone_name.ts";
+import { hasHash, isUndoneName, isUndoneNameOf, originalOf } from "../../base/names/undone_name.ts";
 import type { CatalogDatabase, Naming } from "../../pages/catalog.ts";
 
-/** `possible` means that its name is truncated, or that its original is unknown. */
+/** `possible` means that its name is truncated, that its original is unknown, or that it replaced a copy. */
 export type Certainty = "certain" | "possible";
 
 /**
@@ -22,7 +22,11 @@ export function certaintyOf(
 ): Certainty | undefined {
   if (copy.name === original) return undefined;
   const formerNames = formerNamesOf(copy.names);
-  return formerNames.includes(original) ? "certain" : certaintyByName(formerNames[0] ?? copy.name, original);
+  if (formerNames.includes(original)) return "certain";
+  const firstName = formerNames[0] ?? copy.name;
+  // A restore keeps no former name, and a rename discards those that are older than the history.
+  const lacksOriginal = copy.names?.every(({ isUndone }) => isUndone) === true && !isUndoneName(firstName);
+  return lacksOriginal ? "possible" : certaintyByName(firstName, original);
 }
 
 function certaintyByName(copy: string, original: string): Certainty | undefined {

@@ -13,7 +13,7 @@ import type { GroupContext } from "../group_context.ts";
 import type { KnownMembers } from "../members/known_members.ts";
 import type { ReadPath } from "../reads/read_path.ts";
 import type { WritePath } from "../writes/write_path.ts";
-import { Copies, type Copy } from "./copies.ts";
+import { Copies, type Copy, wasNameOfCopy } from "./copies.ts";
 import { certaintyOf } from "./copy_origins.ts";
 import {
   addErasure,
@@ -52,6 +52,7 @@ interface Progress {
 
 const DONE: ErasureStep = { state: "done" };
 const WAITING: ErasureStep = { state: "waiting" };
+const SEARCHING: ErasureStep = { state: "waiting", reason: "it is being searched for rollback copies" };
 const STEP_MS = 1_000;
 /** The pause after a failure, and between the looks at the members while their logs expire. */
 const PAUSE_MS = 30_000;
@@ -136,6 +137,7 @@ export class Erasures {
     if (isClean(last) ? changedAt > last.index : step.state === "blocked") return false;
     // A copy counts as erased only if its erasure began after its original's.
     const later = await this.#select(SELECT_LATER, last.serial, deadlineMs);
+    if (later.length > 0 && wasNameOfCopy(this.#deps.store, database.name)) return false;
     return later.every(({ name }) => certaintyOf(database, name) === undefined);
   }
 
@@ -310,7 +312,13 @@ export class Erasures {
     if (this.#archive !== undefined && archive?.state === "done") {
       try {
         const eraser = await this.#archive.eraserFor(row.name, 0, clock.nowMs() + LEASE_MS);
-        for (const copy of await search.inArchive(eraser, own.isDone)) found.push(copy);
+        for (const copy of await search.inArchive(eraser)) found.push(copy);
+        // Only a confirmation needs this search, which normally ends before the Raft log has expired.
+        eraser.namedCopies.search();
+        const untilMs = Math.min(clock.nowMs() + REPORT_MS, (clock.nowMs() + deadlineMs) / 2);
+        const named = own.isDone ? await search.named(eraser, found, untilMs) : [];
+        if (named === undefined) archive = SEARCHING;
+        else for (const copy of named) found.push(copy);
       } catch (error) {
         archive = { state: "blocked", reason: `its copies cannot be listed: ${messageOf(error)}` };
       }

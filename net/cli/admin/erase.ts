@@ -54,8 +54,8 @@ export async function runErase(
   const lines = [
     `Erasure of ${what}, begun at ${erasure.began.toISOString()}`,
     ...stepLines(erasure),
-    ...erasure.copies.flatMap((copy) => copyLines(copy, command)),
-    "walraft cannot know your own branches, backups and exports, or a copy that you named and then reused.",
+    ...erasure.copies.flatMap((copy) => copyLines(copy, erasure, command)),
+    "walraft cannot know your own branches, backups and exports, or a named copy that left no record.",
     "Not checked either: replicas, removed nodes, former clusters and old bucket versions.",
   ];
   output.stdout(`${lines.join("\n")}\n`);
@@ -121,14 +121,18 @@ function stepLines({ database, archive, members, logExpires }: Erasure): string[
 }
 
 /** Describes a copy. It suggests commands only for a certain one, because another may belong to a different database. */
-function copyLines(copy: Erasure["copies"][number], command: (words: string) => string): string[] {
+function copyLines(
+  copy: Erasure["copies"][number],
+  original: Erasure,
+  command: (words: string) => string,
+): string[] {
   const { name, state, reason, dropped, certain, foreign } = copy;
   const subject = dropped ? `${name} (dropped)` : name;
   const describe = (text: string, ...details: string[]): string[] => [
     line("copy", `${state === "blocked" ? "NOT ERASED" : state}: ${subject}${text}`),
     ...details.map((detail) => line("", detail)),
   ];
-  const cause = isUndoneName(name) ? "its name is truncated" : "the record of its original is gone";
+  const cause = isUndoneName(name) ? "its name is truncated" : "its original is uncertain";
   const doubt = certain ? "" : ` may be a copy, but ${cause}`;
   if (state === "done") {
     return describe(`${doubt}; it was erased too${dropped ? "" : ", but keeps its live rows"}`);
@@ -140,7 +144,10 @@ function copyLines(copy: Erasure["copies"][number], command: (words: string) => 
     return describe(doubt, advice);
   }
   if (!certain) {
-    return describe(doubt, "Check whose data it has. The erasure is not confirmed until it is erased too.");
+    const action = original.dropped && !dropped ? "dropped and erased" : "erased";
+    const advice = `Check whose data it has. The erasure is not confirmed until it is ${action} too.`;
+    const warning = "If its name is in use again, that also destroys the present database's restore points.";
+    return describe(doubt, advice, ...dropped ? [warning] : []);
   }
   const erase = command(`erase ${name} --yes`);
   return dropped ? describe("; run", erase) : describe("; run", command(`drop ${name} --yes`), erase);

@@ -1,7 +1,8 @@
 /** Checks which databases an erasure reports as copies, and that it is not confirmed before they are erased. */
-import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { undoneName } from "../../../core/base/names/undone_name.ts";
 import { automaticEnding } from "../../../core/codec/automatic_ending.ts";
+import { failStore } from "../../../tests/support/archiving_cluster.ts";
 import { mark, start } from "../../../tests/support/erasure_scene.ts";
 
 type Scene = Awaited<ReturnType<typeof start>>;
@@ -17,6 +18,17 @@ async function copiesOf({ cluster, client }: Scene, database: string): Promise<s
 /** Has the effect of a restart after the Raft log was compacted. */
 function forgetDrops({ cluster }: Scene): void {
   cluster.node(1).member.group.options.store.recentDrops.clear();
+}
+
+/** Uploads a backup of `shop` under another name. */
+async function restore(
+  { cluster, client }: Scene,
+  name: string,
+  options: { undone?: true } = {},
+): Promise<void> {
+  const { chunks } = await cluster.finish(cluster.node(1).backup("shop", 10_000));
+  const bytes = new Uint8Array(Buffer.concat(await cluster.finish(Array.fromAsync(chunks))));
+  await cluster.finish(client.database(name).restore(bytes, options));
 }
 
 Deno.test("an erasure names its own copies, and is confirmed after its commands have erased them", async () => {
@@ -108,10 +120,150 @@ Deno.test("a named copy that was dropped and forgotten keeps an erasure from bei
   await scene.expireLog();
   const { code, text } = await scene.erase({ status: true });
   deepStrictEqual([code, await copiesOf(scene, "shop"), await scene.follow(text)], [1, ["mine?"], []], text);
-  match(text, /mine \(dropped\) may be a copy, but the record of its original is gone/);
+  match(text, /mine \(dropped\) may be a copy, but its original is uncertain/);
   await scene.erase({ database: "mine" });
   await scene.expireLog();
   deepStrictEqual([(await scene.erase({ status: true })).code, scene.inArchive()], [0, []]);
+});
+
+Deno.test("the database that replaced a named copy may be a copy too", async () => {
+  for (const isRestored of [false, true]) {
+    await using scene = await start(1, { hasArchive: false });
+    const { cluster, client } = scene;
+    await scene.run(FILL);
+    await scene.rollBack("shop", { keepAs: "kept" });
+    if (isRestored) await restore(scene, "kept");
+    else {
+      const copies = [await scene.rollBack("kept"), await scene.rollBack("kept")];
+      for (const copy of copies) await cluster.finish(client.dropDatabase(copy));
+    }
+    await scene.run("DELETE FROM note", "kept");
+    await scene.erase({ database: "kept" });
+    await scene.run("DELETE FROM note");
+    const { code, text } = await scene.erase();
+    deepStrictEqual(
+      [code, await copiesOf(scene, "shop"), await scene.follow(text)],
+      [1, ["kept?"], []],
+      text,
+    );
+
+    // The copy is unchanged since its last erasure, but that one preceded the original's.
+    await scene.erase({ database: "kept" });
+    await scene.expireLog();
+    deepStrictEqual([(await scene.erase({ status: true })).code, scene.inFiles()], [0, []]);
+  }
+});
+
+Deno.test("an erasure is not confirmed after a rollback to the database that replaced its copy", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  await scene.rollBack("shop", { keepAs: "kept" });
+  await scene.erase();
+  await scene.rollBack("kept");
+  await scene.cluster.finish(scene.db.rollback({ to: "kept" }));
+  match((await scene.erase({ status: true })).text, /database from before the erasure/);
+});
+
+Deno.test("a named copy that was restored without its former name may be a copy", async () => {
+  await using scene = await start(1, { hasArchive: false });
+  const { cluster, client } = scene;
+  await restore(scene, "kept", { undone: true });
+  await cluster.finish(client.dropDatabase("shop"));
+  const { code, text } = await scene.erase();
+  deepStrictEqual([code, await copiesOf(scene, "shop")], [1, ["kept?"]], text);
+  match(text, /until it is dropped and erased too/);
+  await cluster.finish(client.dropDatabase("kept"));
+  await scene.erase({ database: "kept" });
+  await scene.expireLog();
+  strictEqual((await scene.erase({ status: true })).code, 0);
+});
+
+Deno.test("the archive shows a named copy that was resumed or replaced, or whose name was reused", async () => {
+  for (const steps of ["resume drop forget", "drop create", "drop create drop", "rollback forget"]) {
+    await using scene = await start(1);
+    const { cluster, client } = scene;
+    // The leader has searched the archive before the copy exists.
+    if (!steps.includes("resume")) await scene.erase();
+    await scene.run(FILL);
+    await scene.rollBack("shop", { keepAs: "kept" });
+    for (const step of steps.split(" ")) {
+      await cluster.advance(3_000, 100);
+      if (step === "resume") await cluster.finish(client.database("kept").resume());
+      else if (step === "drop") await cluster.finish(client.dropDatabase("kept"));
+      else if (step === "create") await scene.run("CREATE TABLE other AS SELECT 1", "kept");
+      else if (step === "forget") forgetDrops(scene);
+      else {
+        const copy = await scene.rollBack("kept");
+        await cluster.finish(client.dropDatabase(copy));
+        await scene.erase({ database: copy });
+        await scene.run("DELETE FROM note", "kept");
+      }
+    }
+    await scene.run("DELETE FROM note");
+    await scene.erase();
+    await scene.expireLog();
+    const { code, text } = await scene.erase({ status: true });
+    deepStrictEqual(
+      [code, await copiesOf(scene, "shop"), await scene.follow(text)],
+      [1, ["kept?"], []],
+      steps,
+    );
+    await scene.erase({ database: "kept" });
+    await scene.expireLog();
+    deepStrictEqual([(await scene.erase({ status: true })).code, scene.inArchive()], [0, []], steps);
+  }
+});
+
+Deno.test("the search for named copies keeps to the request budget, and a report does not wait for its end", async () => {
+  await using scene = await start(1);
+  const { cluster, client, store } = scene;
+  await scene.run("CREATE TABLE other (a)", "tenant");
+  await cluster.advance(3_000, 100);
+  await cluster.finish(client.dropDatabase("tenant"));
+  await cluster.advance(3_000, 100);
+  await scene.erase();
+  await scene.expireLog();
+  const files = [...store.objects].filter(([name]) => name.startsWith("tenant/"));
+  for (let count = 0; count < 300; count++) {
+    for (const [name, object] of files) store.objects.set(name.replace("tenant", `tenant-${count}`), object);
+  }
+  await scene.restart();
+  await cluster.advance(20_000, 100);
+  const countRequests = (): number => store.requests.splice(0).filter((each) => / tenant-/.test(each)).length;
+  countRequests();
+  const { code, text } = await scene.erase({ status: true });
+  match(`${code} ${text}`, /^1 .*archive +waiting: it is being searched for rollback copies/s);
+  const first = countRequests();
+  ok(first < 300, `${first} requests`);
+  await cluster.advance(20_000, 100);
+  strictEqual(first + countRequests(), 600);
+  deepStrictEqual([(await scene.erase({ status: true })).code, countRequests()], [0, 0]);
+});
+
+Deno.test("a failed search for named copies resumes, and erased copies do not fill the report", async () => {
+  await using scene = await start(1);
+  const { cluster, client, db, store } = scene;
+  const names = Array.from({ length: 21 }, (_, at) => `kept-${at}`);
+  for (const keepAs of names) await scene.rollBack("shop", { keepAs });
+  await cluster.advance(3_000, 100);
+  const last = names.pop()!;
+  await scene.rollBack("shop", { keepAs: "lost" });
+  await cluster.advance(3_000, 100);
+  for (const name of [last, "lost"]) await cluster.finish(client.dropDatabase(name));
+  await cluster.advance(3_000, 100);
+  forgetDrops(scene);
+  const list = store.list;
+  store.list = (prefix, after) =>
+    prefix === "lost/" ? failStore("it is down") : list.call(store, prefix, after);
+  await cluster.finish(db.erase());
+  for (const name of names) await cluster.finish(client.database(name).erase());
+  await cluster.advance(5_000, 100);
+  await scene.expireLog();
+  match((await scene.erase({ status: true })).text, /archive +NOT ERASED: its copies cannot be listed/);
+  store.list = list;
+  deepStrictEqual((await copiesOf(scene, "shop")).filter((name) => name.endsWith("?")), [
+    `${last}?`,
+    "lost?",
+  ]);
 });
 
 Deno.test("a restored copy is identified by its name, and so is a copy of a copy", async () => {

@@ -56,7 +56,8 @@ export class NamedCopies {
   /** Starts the search in the background, or resumes it after a failure. */
   search(): void {
     if (this.#isSearching) return;
-    [this.#isSearching, this.#failure] = [true, undefined];
+    this.#isSearching = true;
+    this.#failure = undefined;
     this.#readAll().catch((error) => this.#failure = error).finally(() => this.#isSearching = false);
   }
 

@@ -18,7 +18,7 @@ import { joined } from "./sql_parts.ts";
 import type { Check, Conflict, Phases, Step } from "./steps.ts";
 import { triggersIn } from "./trigger_text.ts";
 import { requireReinsertable, suspensionSteps } from "./triggers.ts";
-import { selectTables, type UndoChoices } from "./undo_choices.ts";
+import { type Selection, selectTables, type UndoChoices } from "./undo_choices.ts";
 import { capitalsTable, keyConflicts, readUniqueKeys } from "./unique_keys.ts";
 import { virtualTableSteps } from "./virtual_tables.ts";
 
@@ -33,6 +33,20 @@ export interface UndoPlan {
   readonly tally: string;
 }
 
+/** An entry's changes to the selected tables. */
+interface EntryChanges extends Pick<Selection, "tables" | "isSelected"> {
+  readonly entry: LogEntry;
+  readonly summary: EntrySummary;
+  /** The schema at the entry. */
+  readonly schema: Schema;
+  /** The index of the current state. */
+  readonly now: number;
+  readonly current: Schema;
+  readonly references: readonly Reference[];
+  readonly readGroups: (table: string) => Promise<ChangedRows[]>;
+  readonly groups: readonly ChangedRows[];
+}
+
 type Conflicts = ReadonlyMap<RowSteps, readonly Conflict[]>;
 
 /** The plan is held in memory. A larger one would also block writes for longer than a transaction may. */
@@ -41,31 +55,21 @@ const SYSTEM_TABLE = /^sqlite_walraft_(jobs|modules)$/;
 
 /** Plans the undo of one entry, for any choices. */
 export class UndoPlanner {
-  readonly #history: History;
   readonly #later: LaterEntries;
   readonly #index: number;
 
   constructor(database: Database, index: number, options: CallOptions = {}) {
-    this.#history = new History(database, options);
-    this.#later = new LaterEntries(this.#history);
+    this.#later = new LaterEntries(new History(database, options));
     this.#index = index;
   }
 
   /** @throws UndoRefused */
   async plan(choices: UndoChoices = {}): Promise<UndoPlan> {
-    const [history, index] = [this.#history, this.#index];
-    const { read } = history;
-    const { entry, summary, schema } = await readEntry(history, index);
-    if (!choices.wholeEntry) requireOneTransaction(entry);
-    // Later changes to the schema fail the plan's first check.
-    const now = await this.#later.now();
-    const current = await readSchema(read, now);
-    const { tables, isSelected } = selectTables(summary, schema, current, choices);
-    const references = await readReferences(read, index);
-    const readGroups = groupReader(history, { index, now }, current, references);
-    const groups: ChangedRows[] = [];
-    for (const { table } of tables) for (const group of await readGroups(table)) groups.push(group);
-    if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
+    const { read } = this.#later.history;
+    const index = this.#index;
+    const changed = await readChanges(this.#later, index, choices);
+    const { entry, summary, schema, now, current, tables, isSelected, references, readGroups, groups } =
+      changed;
     const rows = groups.map((group) => new RowSteps(group));
     const allTriggers = triggersIn(current.objects);
     const counters = await findCounters({ read, index, triggers: allTriggers, groups: rows, choices });
@@ -96,7 +100,8 @@ export class UndoPlanner {
     const leaveRemedy = ({ rows: { table } }: RowSteps): Remedy[] =>
       triggers.derived.has(foldCase(table)) ? [{ option: "leave", table }] : [];
     const foldsUnicode = groups.some(({ facts }) => facts.uniqueKeys.some((key) => key.foldsUnicode));
-    const [skips, preparation] = [choices.skipConflicts === true, preparationSteps(rows, current)];
+    const skips = choices.skipConflicts === true;
+    const preparation = preparationSteps(rows, current);
     const changes: Step[] = [
       ...foldsUnicode ? capitalsTable() : [],
       ...parents.flatMap(({ before }) => before),
@@ -124,17 +129,26 @@ export class UndoPlanner {
   }
 }
 
-/** @throws UndoRefused if the entry is not in the history, or changed the schema */
-async function readEntry(
-  history: History,
-  index: number,
-): Promise<{ entry: LogEntry; summary: EntrySummary; schema: Schema }> {
+/** @throws UndoRefused if the entry is not in the history, changed the schema, or changed no selected table */
+async function readChanges(later: LaterEntries, index: number, choices: UndoChoices): Promise<EntryChanges> {
+  const { history } = later;
+  const { read } = history;
   const [entry] = await history.entries(index, index, 1);
   const summary = entry && await history.summary(index);
   if (entry === undefined || summary === undefined) throw notInHistory();
-  const schema = await readSchema(history.read, index);
-  requireSameSchema(await readSchema(history.read, index - 1), schema);
-  return { entry, summary, schema };
+  const schema = await readSchema(read, index);
+  requireSameSchema(await readSchema(read, index - 1), schema);
+  if (!choices.wholeEntry) requireOneTransaction(entry);
+  // Later changes to the schema fail the plan's first check.
+  const now = await later.now();
+  const current = await readSchema(read, now);
+  const { tables, isSelected } = selectTables(summary, schema, current, choices);
+  const references = await readReferences(read, index);
+  const readGroups = groupReader(history, { index, now }, current, references);
+  const groups: ChangedRows[] = [];
+  for (const { table } of tables) groups.push(...await readGroups(table));
+  if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
+  return { entry, summary, schema, now, current, tables, isSelected, references, readGroups, groups };
 }
 
 /** Returns the rows that may prevent the undo, and the steps that map restored references to their parents. */

@@ -83,7 +83,7 @@ export class UndoPlanner {
     );
 
     const examination = new Examination(this.#later, index, now);
-    const { reused, conflicts, parents } = await findConflicts(
+    const { reused, conflicts, unique, parents } = await findConflicts(
       { read, index, examination, groups },
       rows,
       references,
@@ -108,6 +108,7 @@ export class UndoPlanner {
       ...conflictSteps(reused, skips, []),
       ...[derived, ...counters].flatMap(({ before }) => before),
       ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true, leaveRemedy(each))),
+      ...unique,
       ...conflictSteps(conflicts, skips, counters),
       ...skips ? rows.flatMap(requireNoLostRows) : [],
       ...[orphans, ...indexes, suspension].flatMap(({ before }) => before),
@@ -151,17 +152,20 @@ async function readChanges(later: LaterEntries, index: number, choices: UndoChoi
   return { entry, summary, schema, now, current, tables, isSelected, references, readGroups, groups };
 }
 
-/** Returns the rows that may prevent the undo, and the steps that map restored references to their parents. */
+/** Returns the rows that may prevent the undo, and the steps that prepare the checks of unique keys and parents. */
 async function findConflicts(
   search: ParentSearch,
   rows: readonly RowSteps[],
   references: readonly Reference[],
-): Promise<{ reused: Conflicts; conflicts: Conflicts; parents: Phases[] }> {
+): Promise<{ reused: Conflicts; conflicts: Conflicts; unique: Step[]; parents: Phases[] }> {
   const [reused, conflicts] = [new Map<RowSteps, Conflict[]>(), new Map<RowSteps, Conflict[]>()];
+  const unique: Step[] = [];
   const parents: Phases[] = [];
   for (const each of rows) {
     reused.set(each, await search.examination.watchUpdated(each));
-    let own = keyConflicts(each);
+    const keys = keyConflicts(each);
+    unique.push(...keys.before);
+    let own = keys.conflicts;
     for (const reference of references.filter(({ table }) => table === each.rows.table)) {
       const found = await parentSteps(search, each, reference, `temp.undo_parents_${parents.length}`);
       own = own.concat(found.conflicts);
@@ -170,7 +174,7 @@ async function findConflicts(
     conflicts.set(each, own);
   }
   await search.examination.finish();
-  return { reused, conflicts, parents };
+  return { reused, conflicts, unique, parents };
 }
 
 function preparationSteps(rows: readonly RowSteps[], { version }: Schema): Step[] {

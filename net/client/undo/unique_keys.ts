@@ -1,10 +1,10 @@
 /** Finds the rows that now have a primary key or a unique value that the undo would put back. */
 import { wordsOf } from "../../../core/sql_text/full_text_indexes.ts";
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
-import { foldCase, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
+import { foldCase, nameOf, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { sqlLiteral } from "../../common/value_text.ts";
-import type { RowSteps } from "./row_steps.ts";
-import type { ReadAt, Schema, TableShape } from "./schema.ts";
+import { current, type RowSteps } from "./row_steps.ts";
+import { type ReadAt, ROWID_NAMES, type Schema, type TableShape } from "./schema.ts";
 import { insertions, numbered, pairsEqual, rowLabel } from "./sql_parts.ts";
 import type { Conflict, Write } from "./steps.ts";
 import { splitAt } from "./trigger_text.ts";
@@ -70,21 +70,69 @@ function parseIndex(sql: string): { expressions: string[]; where: string | undef
     const last = part.at(/^(?:asc|desc)$/i.test(part.at(-1)!.text) ? -2 : -1)!;
     return sql.slice(part[0]!.start, last.end);
   });
-  const condition = tokens[close! + 2];
-  return { expressions, where: condition && sql.slice(condition.start, tokens.at(-1)!.end) };
+  const condition = tokens.slice(close! + 2);
+  // The condition also runs on a subquery, whose columns cannot be qualified with a schema.
+  const isSchema = (at: number): boolean =>
+    condition[at + 1]?.text === "." && condition[at + 3]?.text === ".";
+  const where = condition.map(({ start, end }, at) =>
+    isSchema(at) || isSchema(at - 1) ? " " : sql.slice(condition[at - 1]?.end ?? start, end)
+  ).join("");
+  return { expressions, where: where || undefined };
 }
 
-export function keyConflicts(steps: RowSteps): Conflict[] {
+/** Returns the conflicts, and the statements that must run before their queries. */
+export function keyConflicts(steps: RowSteps): { before: Write[]; conflicts: Conflict[] } {
   const { facts, counts, updatedColumns } = steps.rows;
-  return facts.uniqueKeys
-    .filter(({ columns }) => counts.deleted > 0 || columns.some((name) => updatedColumns.has(name)))
-    .flatMap((key) =>
-      (key.foldsUnicode ? [false, true] : [false]).map((folds) => conflictIn(steps, key, folds))
-    );
+  const affected = facts.uniqueKeys
+    .filter(({ columns }) => counts.deleted > 0 || columns.some((name) => updatedColumns.has(name)));
+  if (affected.length === 0) return { before: [], conflicts: [] };
+  const { before, query } = restoredValues(steps, affected);
+  const conflicts = affected.flatMap((key) =>
+    (key.foldsUnicode ? [false, true] : [false]).map((folds) => conflictIn(steps, query, key, folds))
+  );
+  return { before, conflicts };
 }
 
-/** @param folds whether to compare only the values that have non-ASCII characters, in lowercase */
-function conflictIn(steps: RowSteps, { parts, where = "1", columns }: UniqueKey, folds: boolean): Conflict {
+/**
+ * Returns a query for the values that the keys will read in each restored row. An index's condition and expressions
+ * depend on the columns' affinities, which CREATE TABLE AS copies, and on their collations, which a compound query
+ * takes from its first part.
+ */
+function restoredValues(steps: RowSteps, keys: readonly UniqueKey[]): { before: Write[]; query: string } {
+  const { temporary, columns: all, facts: { hiddenRowid }, isKeyless } = steps.rows;
+  const columns = [...new Set(keys.flatMap(({ columns }) => columns))];
+  const values = columns.map((name) => `iif(u.op = 'delete', ${steps.old(name)}, ${steps.result(name)})`);
+  // A string must not count as a name, because the table may have no rowid.
+  const words = keys.flatMap(({ where = "" }) => [...tokensOf(where)])
+    .flatMap((token) => token.text.startsWith("'") ? [] : foldCase(nameOf(token)));
+  for (const name of ROWID_NAMES) {
+    if (!words.includes(name) || all.some((column) => foldCase(column) === name)) continue;
+    columns.push(name);
+    values.push(hiddenRowid === undefined || isKeyless ? "u.k0" : `coalesce(${current(name)}, u.hidden)`);
+  }
+  const results = columns.map((name) => `${current(name)} AS ${quoteName(name)}`);
+  const empty = `SELECT ${["0 AS undo_id", ...results].join(", ")} FROM ${steps.table} t WHERE 0`;
+  const before = [
+    { sql: `CREATE TABLE ${temporary}_unique AS ${empty}` },
+    {
+      sql:
+        `INSERT INTO ${temporary}_unique SELECT ${["u.rowid", ...values].join(", ")} FROM ${temporary} u ` +
+        `LEFT JOIN ${steps.table} t ON u.op = 'update' AND ${steps.sameKey} WHERE ${steps.restores(columns)}`,
+    },
+  ];
+  return { before, query: `${empty} UNION ALL SELECT * FROM ${temporary}_unique` };
+}
+
+/**
+ * @param restored the query of `restoredValues`
+ * @param folds whether to compare only the values that have non-ASCII characters, in lowercase
+ */
+function conflictIn(
+  steps: RowSteps,
+  restored: string,
+  { parts, where = "1", columns }: UniqueKey,
+  folds: boolean,
+): Conflict {
   const { table, temporary, keys, facts } = steps.rows;
   const textParts = parts.filter(({ collation }) => folds && collation === "NOCASE");
   const values = parts.map((part, at) =>
@@ -93,12 +141,6 @@ function conflictIn(steps: RowSteps, { parts, where = "1", columns }: UniqueKey,
   const isUnicode = textParts.map(({ sql }) => `(${sql}) GLOB '*[^' || char(1) || '-~]*'`).join(" OR ") ||
     "1";
   const filter = `(${where}) AND (${isUnicode})`;
-  const results = columns.map((name) =>
-    `, iif(u.op = 'delete', ${steps.old(name)}, ${steps.result(name)}) AS ${quoteName(name)}`
-  );
-  const restored =
-    `SELECT u.rowid AS undo_id, ${steps.label} AS undo_label${results.join("")} FROM ${temporary} u ` +
-    `LEFT JOIN ${steps.table} t ON u.op = 'update' AND ${steps.sameKey} WHERE ${steps.restores(columns)}`;
   const named = [...new Set([...keys, ...columns])];
   const shown = named.length > keys.length ? named : [...new Set([...keys, ...facts.stored])]
     .slice(0, keys.length + SHOWN_COLUMNS);
@@ -112,13 +154,14 @@ function conflictIn(steps: RowSteps, { parts, where = "1", columns }: UniqueKey,
     } ` +
     `AND (v.op = 'insert' OR ${steps.reverts(columns, "v")}))`;
   return {
-    rows: `WITH undo_restored AS MATERIALIZED (SELECT undo_id, undo_label, ${values.join(", ")} ` +
+    rows: `WITH undo_restored AS MATERIALIZED (SELECT undo_id, ${values.join(", ")} ` +
       `FROM (${restored}) AS ${quoteName(table)} WHERE ${filter}), ` +
       `undo_present AS ${folds ? "" : "NOT "}MATERIALIZED (${present}) ` +
-      `SELECT r.undo_label || ' is blocked by ' || ${
+      `SELECT ${steps.label} || ' is blocked by ' || ${
         rowLabel(table, shown, numbered("h.c", shown))
       } AS label, ` +
-      `r.undo_id AS id FROM undo_restored r CROSS JOIN undo_present h WHERE ${
+      `r.undo_id AS id FROM undo_restored r CROSS JOIN ${temporary} u CROSS JOIN undo_present h ` +
+      `WHERE u.rowid = r.undo_id AND ${steps.restores(columns)} AND ${
         isEqual.join(" AND ")
       } AND NOT ${isFreed}`,
     problem: `other rows of ${table} now have keys that the undo needs`,

@@ -149,7 +149,7 @@ export class ChangedRows {
   }
 }
 
-function isInvalidText(cell: unknown): cell is { readonly text: unknown } {
+export function isInvalidText(cell: unknown): cell is { readonly text: unknown } {
   return typeof cell === "object" && cell !== null && "text" in cell;
 }
 

@@ -39,6 +39,8 @@ export interface Counter extends Phases {
   /** In lowercase. */
   readonly table: string;
   readonly column: string;
+  /** The condition that the counter in the row `u` has only followed its sum since the entry. */
+  readonly isCertain: string;
 }
 
 export interface CounterSearch {
@@ -163,18 +165,21 @@ async function counterOf(
     problem: `the value that triggers would give ${table}.${column} is uncertain`,
     remedies,
   }];
-  if (rows !== undefined) {
-    after.push({
-      changesRows: true,
-      sql:
-        `UPDATE ${rows.table} AS t SET ${quoteName(column)} = ${
-          current(column)
-        } + d.amount FROM ${differences} ` +
-        `WHERE ${isAdjusted} AND ` +
-        keys.map((each, at) => `${current(each)} = d.k${at}`).join(" AND "),
-    });
-  }
-  return { rows, table, column, before, after };
+  if (rows !== undefined) after.push(adjustment(rows, column, differences, isAdjusted));
+  const isCertain = `EXISTS (SELECT 1 FROM ${temporary} s WHERE ${
+    pairsEqual(numbered("s.k", keys), numbered("u.k", keys))
+  } AND s.state = 'certain')`;
+  return { rows, table, column, isCertain, before, after };
+}
+
+/** Adds the amounts of the subquery `d` to a counter. */
+function adjustment({ table, rows }: RowSteps, column: string, amounts: string, condition: string): Step {
+  const sameKey = rows.keys.map((each, at) => `${current(each)} = d.k${at}`).join(" AND ");
+  return {
+    changesRows: true,
+    sql: `UPDATE ${table} AS t SET ${quoteName(column)} = ${current(column)} + d.amount ` +
+      `FROM ${amounts} WHERE ${condition} AND ${sameKey}`,
+  };
 }
 
 /**

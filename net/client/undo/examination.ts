@@ -1,7 +1,9 @@
 /**
  * Establishes that the updated rows and the parents of restored rows are still the same rows. One that is as the entry
  * left it is the same. For any other, only the later entries show whether it was updated, or deleted and its key reused.
+ * The same entries show which triggers later writes fired.
  */
+import { type FiringFilter, Firings } from "./firings.ts";
 import { type LaterWrites, readLaterWrites } from "./later_writes.ts";
 import type { History } from "./log_entries.ts";
 import { redefined } from "./refusal.ts";
@@ -25,9 +27,15 @@ export class LaterEntries {
     return this.#now ??= this.history.currentIndex();
   }
 
-  async writes(tables: readonly string[], from: number): Promise<LaterWrites> {
-    const [key, now] = [JSON.stringify([from, tables.toSorted()]), await this.now()];
-    if (!this.#writes.has(key)) this.#writes.set(key, readLaterWrites(this.history, tables, from, now));
+  async writes(
+    tables: readonly string[],
+    from: number,
+    filters: readonly FiringFilter[],
+  ): Promise<LaterWrites> {
+    const [key, now] = [JSON.stringify([from, tables.toSorted(), filters]), await this.now()];
+    if (!this.#writes.has(key)) {
+      this.#writes.set(key, readLaterWrites(this.history, tables, from, now, filters));
+    }
     return await this.#writes.get(key)!;
   }
 }
@@ -45,6 +53,7 @@ export class Examination {
   #now: number;
   /** Each set of rows, with its group if the entry updated them. */
   readonly #watched = new Map<WatchedRows, RowSteps | undefined>();
+  readonly #firings: Firings[] = [];
 
   constructor(later: LaterEntries, index: number, now: number) {
     this.#later = later;
@@ -81,11 +90,24 @@ export class Examination {
     }, keys);
   }
 
-  /** Examines the later entries, if a watched row differs. */
+  watchFirings(filter: FiringFilter): Firings {
+    const firings = new Firings(filter, `temp.undo_firings_${this.#firings.length}`);
+    this.#firings.push(firings);
+    return firings;
+  }
+
+  /** Whether the steps fail if a write since the examination matters. They cannot detect that a trigger fired. */
+  get detectsRaces(): boolean {
+    return this.#firings.length === 0;
+  }
+
+  /** Examines the later entries, if a watched row differs or a trigger is watched. */
   async finish(): Promise<void> {
     const differing = [...this.#watched.keys()].filter(({ hasSuspects }) => hasSuspects);
-    if (differing.length === 0) return;
-    const writes = await this.#later.writes(tablesOf(differing), this.#index);
+    const filters = this.#firings.map(({ filter }) => filter);
+    if (differing.length + filters.length === 0) return;
+    const writes = await this.#later.writes(tablesOf([...differing, ...filters]), this.#index, filters);
+    this.#addFirings(writes);
     for (const rows of differing) await rows.apply(writes);
   }
 
@@ -93,9 +115,17 @@ export class Examination {
   async catchUp(): Promise<void> {
     const { history } = this.#later;
     const watched = [...this.#watched.keys()];
+    const filters = this.#firings.map(({ filter }) => filter);
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const now = await history.currentIndex();
-      const writes = await readLaterWrites(history, tablesOf(watched), this.#now, now);
+      const writes = await readLaterWrites(
+        history,
+        tablesOf([...watched, ...filters]),
+        this.#now,
+        now,
+        filters,
+      );
+      this.#addFirings(writes);
       for (const rows of watched) await rows.advance(writes, now);
       this.#now = now;
       if (writes.entryCount <= FEW_ENTRIES) return;
@@ -104,13 +134,18 @@ export class Examination {
 
   /** Returns the steps that store the findings so far, and that fail if a watched row has changed since. */
   steps(): Step[] {
-    return [...this.#watched].flatMap(([rows, group]): Step[] => {
+    const watching = [...this.#watched].flatMap(([rows, group]): Step[] => {
       const steps = [...rows.fill(group === undefined), rows.requireExamined(RACE)];
       if (group === undefined) return steps;
       const isListed = rows.lists(numbered("u.k", group.rows.keys));
       const isChanged = `u.op = 'update' AND NOT ${isListed} AND NOT ${group.exists(group.isAs("new"))}`;
       return [...steps, { ...group.check(isChanged, RACE), isRace: true }];
     });
+    return [...watching, ...this.#firings.flatMap((each) => each.fill())];
+  }
+
+  #addFirings({ firings, unreadable }: LaterWrites): void {
+    this.#firings.forEach((each, at) => each.add(firings[at]!, unreadable.length > 0));
   }
 
   async #watch(shape: TableShape, keys: readonly string[], group?: RowSteps): Promise<WatchedRows> {
@@ -121,6 +156,6 @@ export class Examination {
   }
 }
 
-function tablesOf(watched: readonly WatchedRows[]): string[] {
+function tablesOf(watched: readonly { readonly table: string }[]): string[] {
   return [...new Set(watched.map(({ table }) => table))];
 }

@@ -4,6 +4,7 @@ import { decodeValue } from "../values/json_values.ts";
 import type { SqlValue } from "../values/row_types.ts";
 import { isWalraftError } from "../walraft_error.ts";
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
+import { type FiringFilter, firingOf } from "./firings.ts";
 import { CONCURRENT_REQUESTS, type History, UnreadableRows } from "./log_entries.ts";
 import { ROLLBACK, UndoRefused } from "./refusal.ts";
 
@@ -12,6 +13,8 @@ export interface LaterWrites {
   /** The results of `rowId`. A row whose key or hidden rowid changed counts as deleted. */
   readonly deleted: ReadonlySet<string>;
   readonly updated: ReadonlySet<string>;
+  /** The results of `firingOf`, for each filter. */
+  readonly firings: readonly ReadonlySet<string>[];
   /** The entries whose rows the change feed cannot return, such as those that alter one of the tables. */
   readonly unreadable: readonly number[];
 }
@@ -34,15 +37,21 @@ export async function readLaterWrites(
   tables: readonly string[],
   from: number,
   to: number,
+  filters: readonly FiringFilter[] = [],
 ): Promise<LaterWrites> {
   const tooMany = (limit: string): UndoRefused =>
-    new UndoRefused(
-      `rows of ${
-        tables.join(" and ")
-      } were changed since, and more than ${limit} would have to be examined ` +
-        "to rule out that their keys were reused",
-      ROLLBACK,
-    );
+    filters.length > 0
+      ? new UndoRefused(
+        `more than ${limit} would have to be examined to find the triggers that later writes fired`,
+        filters[0]!.remedies,
+      )
+      : new UndoRefused(
+        `rows of ${
+          tables.join(" and ")
+        } were changed since, and more than ${limit} would have to be examined ` +
+          "to rule out that their keys were reused",
+        ROLLBACK,
+      );
   const pending: number[] = [];
   for await (const page of history.pages(from + 1, to)) {
     for (const { index } of page) pending.push(index);
@@ -52,14 +61,20 @@ export async function readLaterWrites(
     entryCount: pending.length,
     deleted: new Set<string>(),
     updated: new Set<string>(),
+    firings: filters.map(() => new Set<string>()),
     unreadable: [] as number[],
   };
   let rowCount = 0;
   const examine = async (index: number): Promise<void> => {
     for await (const changes of history.changes(index, tables)) {
       if ((rowCount += changes.length) > LATER_ROWS_MAX) throw tooMany("5,000,000 changed rows");
-      for (const { op, table, key } of changes) {
+      for (const change of changes) {
+        const { op, table, key } = change;
         if (op !== "insert") found[op === "delete" ? "deleted" : "updated"].add(rowId(table, valuesOf(key)));
+        filters.forEach((filter, at) => {
+          const firing = firingOf(filter, change);
+          if (firing !== undefined) found.firings[at]!.add(firing);
+        });
       }
     }
   };

@@ -8,6 +8,7 @@ import { type Counter, findCounters } from "./counters.ts";
 import { derivedValueSteps } from "./derived_values.ts";
 import { Examination, LaterEntries } from "./examination.ts";
 import { renumberingSteps, type RowidSearch } from "./hidden_rowids.ts";
+import { laterTriggerChecks, rewrittenCells } from "./later_triggers.ts";
 import { type EntrySummary, History, type LogEntry, notInHistory, type TableCounts } from "./log_entries.ts";
 import { orphanSteps, type ParentSearch, parentSteps, readReferences, type Reference } from "./references.ts";
 import { type Remedy, ROLLBACK, UndoRefused } from "./refusal.ts";
@@ -17,7 +18,7 @@ import { sequenceSteps } from "./sequences.ts";
 import { joined } from "./sql_parts.ts";
 import type { Check, Conflict, Phases, Step } from "./steps.ts";
 import { triggersIn } from "./trigger_text.ts";
-import { requireReinsertable, suspensionSteps } from "./triggers.ts";
+import { requireReinsertable, suspensionSteps, type TriggerPlan } from "./triggers.ts";
 import { type Selection, selectTables, type UndoChoices } from "./undo_choices.ts";
 import { capitalsTable, keyConflicts, readUniqueKeys } from "./unique_keys.ts";
 import { virtualTableSteps } from "./virtual_tables.ts";
@@ -83,22 +84,25 @@ export class UndoPlanner {
     );
 
     const examination = new Examination(this.#later, index, now);
+    const restored = choices.restore?.map(foldCase) ?? [];
+    const search = { examination, objects: current.objects, triggers, counters, restored };
+    const firings = rows.flatMap((each) => laterTriggerChecks(search, each));
     const { reused, conflicts, unique, parents } = await findConflicts(
       { read, index, examination, groups },
       rows,
       references,
     );
+    await examination.finish();
     const insertions = await insertionSteps(
       { read, index, objects: current.objects, triggers: allTriggers },
       rows,
     );
     const orphans = orphanSteps(await readReferences(read, now), written);
-    const derived = derivedValueSteps(triggers, rows, counters, choices.restore?.map(foldCase) ?? []);
+    const derived = derivedValueSteps(triggers, rows, counters, restored);
+    const edits = rows.map((each) => editSteps(triggers, each, choices.keepEdited === true));
     const suspension = suspensionSteps(triggers);
     const hasConflictClause = ({ rows: { table } }: RowSteps): boolean =>
       schema.objects.some((each) => each.name === table && hasKeyword(each, "conflict"));
-    const leaveRemedy = ({ rows: { table } }: RowSteps): Remedy[] =>
-      triggers.derived.has(foldCase(table)) ? [{ option: "leave", table }] : [];
     const foldsUnicode = groups.some(({ facts }) => facts.uniqueKeys.some((key) => key.foldsUnicode));
     const skips = choices.skipConflicts === true;
     const preparation = preparationSteps(rows, current);
@@ -106,11 +110,12 @@ export class UndoPlanner {
       ...foldsUnicode ? capitalsTable() : [],
       ...parents.flatMap(({ before }) => before),
       ...conflictSteps(reused, skips, []),
-      ...[derived, ...counters].flatMap(({ before }) => before),
-      ...rows.flatMap((each) => each.requireUnedited(choices.keepEdited === true, leaveRemedy(each))),
+      ...[derived, ...edits, ...counters].flatMap(({ before }) => before),
+      ...edits.flatMap(({ checks }) => checks),
       ...unique,
       ...conflictSteps(conflicts, skips, counters),
       ...skips ? rows.flatMap(requireNoLostRows) : [],
+      ...firings,
       ...[orphans, ...indexes, suspension].flatMap(({ before }) => before),
       // This order frees unique values before they are needed.
       ...rows.flatMap((each) => each.deleteInserted()),
@@ -147,7 +152,7 @@ async function readChanges(later: LaterEntries, index: number, choices: UndoChoi
   const references = await readReferences(read, index);
   const readGroups = groupReader(history, { index, now }, current, references);
   const groups: ChangedRows[] = [];
-  for (const { table } of tables) groups.push(...await readGroups(table));
+  for (const { table } of tables) for (const group of await readGroups(table)) groups.push(group);
   if (groups.length === 0) throw new UndoRefused("the entry changed no rows in the selected tables");
   return { entry, summary, schema, now, current, tables, isSelected, references, readGroups, groups };
 }
@@ -159,12 +164,12 @@ async function findConflicts(
   references: readonly Reference[],
 ): Promise<{ reused: Conflicts; conflicts: Conflicts; unique: Step[]; parents: Phases[] }> {
   const [reused, conflicts] = [new Map<RowSteps, Conflict[]>(), new Map<RowSteps, Conflict[]>()];
-  const unique: Step[] = [];
+  const unique: Step[][] = [];
   const parents: Phases[] = [];
   for (const each of rows) {
     reused.set(each, await search.examination.watchUpdated(each));
     const keys = keyConflicts(each);
-    unique.push(...keys.before);
+    unique.push(keys.before);
     let own = keys.conflicts;
     for (const reference of references.filter(({ table }) => table === each.rows.table)) {
       const found = await parentSteps(search, each, reference, `temp.undo_parents_${parents.length}`);
@@ -173,8 +178,7 @@ async function findConflicts(
     }
     conflicts.set(each, own);
   }
-  await search.examination.finish();
-  return { reused, conflicts, unique, parents };
+  return { reused, conflicts, unique: unique.flat(), parents };
 }
 
 function preparationSteps(rows: readonly RowSteps[], { version }: Schema): Step[] {
@@ -186,6 +190,18 @@ function preparationSteps(rows: readonly RowSteps[], { version }: Schema): Step[
     },
     requireNotUndone(rows),
   ];
+}
+
+/** Returns the checks that no later write edited the same cells, and the steps that prepare them. */
+function editSteps(
+  { all, derived }: TriggerPlan,
+  steps: RowSteps,
+  keepsEdited: boolean,
+): { before: readonly Step[]; checks: Step[] } {
+  const { table } = steps.rows;
+  const remedies: Remedy[] = derived.has(foldCase(table)) ? [{ option: "leave", table }] : [];
+  const { before, conditions } = rewrittenCells(all, steps);
+  return { before, checks: steps.requireUnedited(keepsEdited, remedies, conditions) };
 }
 
 async function insertionSteps(search: RowidSearch, rows: readonly RowSteps[]): Promise<Step[]> {

@@ -75,8 +75,13 @@ export class RowSteps {
   /**
    * Requires that the inserted rows and the updated cells are as the entry left them.
    * @param remedies the alternatives to `keepEdited`
+   * @param rewritten for some columns, the condition that a cell counts as edited whatever its value
    */
-  requireUnedited(keepsEdited: boolean, remedies: readonly Remedy[]): Step[] {
+  requireUnedited(
+    keepsEdited: boolean,
+    remedies: readonly Remedy[],
+    rewritten: ReadonlyMap<string, string>,
+  ): Step[] {
     const { temporary, table, counts } = this.rows;
     const inserted = this.check(
       `u.op = 'insert' AND NOT ${this.exists(this.isAs("new"))}`,
@@ -86,7 +91,7 @@ export class RowSteps {
     if (this.#updated.length === 0) return steps;
     const isDeleted = `u.op = 'update' AND NOT ${this.exists()}`;
     const isEdited = (name: string): string =>
-      `(${this.reverts([name])} AND NOT ${this.isAs("new", [name])})`;
+      `(${this.reverts([name])} AND (NOT ${this.isAs("new", [name])} OR ${rewritten.get(name) ?? "0"}))`;
     const names = this.#updated.map((name) => `iif(${isEdited(name)}, ${sqlLiteral(`, ${name}`)}, '')`);
     const edited = `${this.sameKey} AND ${joined(this.#updated.map(isEdited), "OR")}`;
     const rows = `SELECT ${this.label} || ' was deleted' FROM ${temporary} u WHERE ${isDeleted} UNION ALL ` +

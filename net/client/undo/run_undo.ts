@@ -37,7 +37,8 @@ class Outdated extends UndoRefused {}
 
 /**
  * Runs the plan, which fails if a row that it examined has changed again. In that case, it runs once more, and
- * examines the newest entries while it holds the write lock, so that frequent updates cannot starve it.
+ * examines the newest entries while it holds the write lock, so that frequent updates cannot starve it. A plan
+ * that cannot detect such changes runs only in that way.
  * @param isRehearsal whether to roll back at the end. A rehearsal fails in the same ways.
  * @throws UndoRefused
  */
@@ -53,7 +54,7 @@ export async function runUndo(
       return await runPlan(tx, plan);
     });
   try {
-    return await run(() => Promise.resolve());
+    if (plan.examination.detectsRaces) return await run(() => Promise.resolve());
   } catch (error) {
     if (!(error instanceof Outdated)) throw error;
   }

@@ -12,6 +12,8 @@ export interface Trigger {
   /** In lowercase. */
   readonly table: string;
   readonly event: "INSERT" | "UPDATE" | "DELETE";
+  /** The lowercase names after UPDATE OF. */
+  readonly columns: readonly string[] | undefined;
   /** The text up to and including BEGIN. */
   readonly head: string;
   /** Empty if the trigger has no WHEN clause. */
@@ -34,6 +36,9 @@ export function triggersIn(objects: readonly SchemaObject[]): Trigger[] {
     const { sql } = object;
     const tokens = [...tokensOf(sql)];
     const on = placeOf(tokens, "on");
+    const of = tokens.slice(0, on).findIndex((token, at) =>
+      isWord(token, "of") && isWord(tokens[at - 1], "update")
+    );
     // BEGIN can also be a name.
     const begin = tokens.findIndex((token, at) =>
       at > on && isWord(token, "begin") && STARTS_STATEMENT.test(tokens[at + 1]?.text ?? "")
@@ -49,6 +54,7 @@ export function triggersIn(objects: readonly SchemaObject[]): Trigger[] {
       object,
       table: foldCase(object.table),
       event: eventOf(sql) as Trigger["event"],
+      columns: of < 0 ? undefined : splitAt(tokens.slice(of + 1, on), ",").map((part) => nameAt(part, 0)),
       head: sql.slice(0, tokens[begin]!.end),
       when: when < 0 ? [] : tokens.slice(when + 1, begin),
       statements,
@@ -75,7 +81,7 @@ export function placeOf(tokens: Tokens, word: string): number {
 export function splitAt(tokens: Tokens, separator: string): Tokens[] {
   const parts: SqlToken[][] = [[]];
   for (const token of tokens) {
-    if (token.text === separator && token.depth === tokens[0]!.depth) parts.push([]);
+    if (isWord(token, separator) && token.depth === tokens[0]!.depth) parts.push([]);
     else parts.at(-1)!.push(token);
   }
   return parts.filter((part) => part.length > 0);

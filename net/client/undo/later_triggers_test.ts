@@ -1,0 +1,212 @@
+/** A later write can fire a trigger that does nothing, but that would have done something without the mistake. */
+import { deepEqual, ok, rejects } from "node:assert/strict";
+import { SHOP, stateOf, undo, withHistory } from "../../../tests/support/undo_scene.ts";
+import { findNextSteps } from "./next_steps.ts";
+import { UndoPlanner } from "./plan_undo.ts";
+import { UndoRefused } from "./refusal.ts";
+import { runUndo } from "./run_undo.ts";
+import type { UndoChoices } from "./undo_choices.ts";
+
+interface Case {
+  readonly schema: readonly string[];
+  readonly mistake: string;
+  /** A write after which the undo must refuse. */
+  readonly related: string;
+  /** A write after which the undo needs no options. */
+  readonly unrelated: string;
+}
+
+function trigger(name: string, event: string, statement: string): string {
+  return `CREATE TRIGGER ${name} AFTER ${event} BEGIN ${statement}; END`;
+}
+
+function add(id: number, customer: number, title = "rug"): string {
+  return `INSERT INTO ticket (id, customer, title) VALUES (${id}, ${customer}, '${title}')`;
+}
+
+const NUMBER = "ALTER TABLE customer ADD n DEFAULT 0";
+const COUNT = [
+  NUMBER,
+  "UPDATE customer SET n = (SELECT count(*) FROM ticket WHERE customer = customer.id)",
+  trigger("added", "INSERT ON ticket", "UPDATE customer SET n = n + 1 WHERE id = new.customer"),
+];
+const TAGS = [
+  "CREATE TABLE tag (name TEXT COLLATE NOCASE PRIMARY KEY)",
+  "INSERT INTO tag SELECT title FROM ticket",
+  trigger("added", "INSERT ON ticket", "INSERT OR IGNORE INTO tag VALUES (new.title)"),
+  trigger(
+    "removed",
+    "DELETE ON ticket",
+    "DELETE FROM tag WHERE name = old.title AND NOT EXISTS (SELECT 1 FROM ticket WHERE title = old.title)",
+  ),
+];
+const NOTES = [
+  "CREATE TABLE note (id INTEGER PRIMARY KEY, customer TEXT, name)",
+  "INSERT INTO note SELECT id, id, name FROM customer",
+];
+const COPY_NAME = trigger(
+  "renamed",
+  "UPDATE OF name ON customer",
+  "UPDATE note SET name = new.name WHERE note.customer = new.id",
+);
+const MAXIMUM: Case = {
+  schema: [
+    NUMBER,
+    trigger("added", "INSERT ON ticket", "UPDATE customer SET n = max(n, new.id) WHERE id = new.customer"),
+  ],
+  mistake: add(100, 1),
+  related: add(50, 1),
+  unrelated: add(50, 2),
+};
+
+const CASES: Readonly<Record<string, Case>> = {
+  "a maximum": MAXIMUM,
+  "a maximum that a view's trigger maintains": {
+    schema: [
+      NUMBER,
+      "CREATE VIEW latest AS SELECT 0 AS id",
+      "CREATE TRIGGER seen INSTEAD OF UPDATE ON latest BEGIN UPDATE customer SET n = max(n, new.id); END",
+      trigger("added", "INSERT ON ticket", "UPDATE latest SET id = new.id"),
+    ],
+    mistake: add(100, 1),
+    related: add(50, 1),
+    unrelated: "DELETE FROM ticket WHERE id = 1",
+  },
+  "INSERT OR IGNORE": {
+    schema: TAGS,
+    mistake: add(8, 1),
+    related: add(9, 2, "RUG"),
+    unrelated: add(9, 2, "bed"),
+  },
+  "the removal of an unused row": {
+    schema: [...TAGS, add(8, 1, "lamp")],
+    mistake: "DELETE FROM ticket WHERE id = 8",
+    related: "DELETE FROM ticket WHERE id = 1",
+    unrelated: "DELETE FROM ticket WHERE id = 2",
+  },
+  "a flag in another table": {
+    schema: [
+      "CREATE TABLE cache AS SELECT 0 AS dirty",
+      trigger("edited", "UPDATE OF title ON ticket", "UPDATE cache SET dirty = 1"),
+    ],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET title = 'y' WHERE id = 2",
+    unrelated: "UPDATE ticket SET state = 'won'",
+  },
+  "a flag in the same row": {
+    schema: [
+      trigger(
+        "edited",
+        "UPDATE ON ticket WHEN new.customer = old.customer",
+        "UPDATE ticket SET stamp = 1 WHERE rowid = new.rowid",
+      ),
+    ],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET state = 'won'",
+    unrelated: "UPDATE ticket SET customer = 2",
+  },
+  "a flag that a counter sets": {
+    schema: [
+      ...COUNT,
+      "ALTER TABLE customer ADD dirty",
+      trigger("edited", "UPDATE OF n ON customer", "UPDATE customer SET dirty = 1 WHERE id = new.id"),
+    ],
+    mistake: add(8, 1),
+    related: add(9, 1),
+    unrelated: "UPDATE customer SET name = 'x'",
+  },
+  "a count of distinct values": {
+    schema: [
+      NUMBER,
+      trigger(
+        "added",
+        "INSERT ON ticket WHEN NOT EXISTS (SELECT 1 FROM ticket WHERE title = new.title AND id <> new.id)",
+        "UPDATE customer SET n = n + 1 WHERE id = new.customer",
+      ),
+    ],
+    mistake: add(8, 1),
+    related: add(9, 1),
+    unrelated: "UPDATE ticket SET state = 'won' WHERE id = 1",
+  },
+  "a counter that stops at zero": {
+    schema: [
+      ...COUNT,
+      trigger("removed", "DELETE ON ticket", "UPDATE customer SET n = max(n - 1, 0) WHERE id = old.customer"),
+    ],
+    mistake: "UPDATE customer SET n = n - 1",
+    related: "DELETE FROM ticket WHERE id = 4",
+    unrelated: "DELETE FROM ticket WHERE id = 1",
+  },
+  "a counter that another trigger resets": {
+    schema: [
+      ...COUNT,
+      ...NOTES,
+      trigger("seen", "DELETE ON note", "UPDATE customer SET n = 0 WHERE id = old.customer"),
+    ],
+    mistake: "UPDATE customer SET n = 0 WHERE id = 1",
+    related: "DELETE FROM note WHERE id = 1",
+    unrelated: add(9, 1),
+  },
+  "a copy in a deleted row": {
+    schema: [...NOTES, COPY_NAME],
+    mistake: "DELETE FROM note WHERE id = 1",
+    related: "UPDATE customer SET name = 'x' WHERE id = 1",
+    unrelated: "UPDATE customer SET name = 'x' WHERE id = 2",
+  },
+  "a copy in a later row": {
+    schema: [
+      ...NOTES,
+      COPY_NAME,
+      trigger(
+        "noted",
+        "INSERT ON note",
+        "UPDATE note SET name = (SELECT name FROM customer WHERE id = new.customer) WHERE id = new.id",
+      ),
+    ],
+    mistake: "UPDATE customer SET name = 'x' WHERE id = 1",
+    related: "INSERT INTO note (customer) VALUES (1)",
+    unrelated: "UPDATE customer SET name = 'y' WHERE id = 2",
+  },
+  "a cascade by a trigger": {
+    schema: [...NOTES, trigger("removed", "DELETE ON customer", "DELETE FROM note WHERE old.id = customer")],
+    mistake: "DELETE FROM note WHERE id = 1",
+    related: "DELETE FROM customer WHERE id = 1",
+    unrelated: "DELETE FROM customer WHERE id = 2",
+  },
+};
+
+Deno.test("an undo refuses if its result depends on a trigger that a later write fired", (test) =>
+  withHistory(1, async ({ client }) => {
+    for (const [at, [name, { schema, mistake, related, unrelated }]] of Object.entries(CASES).entries()) {
+      await test.step(name, async () => {
+        const [db, control] = [client.database(`db${at}`), client.database(`control${at}`)];
+        await control.batch([...SHOP, ...schema, unrelated]);
+        await db.batch([...SHOP, ...schema]);
+        const { index } = await db.execute(mistake);
+        await db.execute(unrelated);
+        await undo(db, index);
+        deepEqual(await stateOf(db), await stateOf(control));
+
+        const refused = client.database(`refused${at}`);
+        await refused.batch([...SHOP, ...schema]);
+        const planner = new UndoPlanner(refused, (await refused.execute(mistake)).index);
+        await refused.execute(related);
+        const rehearse = async (choices: UndoChoices): Promise<unknown> =>
+          await runUndo(refused, await planner.plan(choices), true);
+        const refusal = await rehearse({}).catch((error) => error);
+        ok(refusal instanceof UndoRefused, "the undo must refuse");
+        const { alternatives } = await findNextSteps(refusal, {}, rehearse);
+        ok(alternatives.length > 0, refusal.message);
+      });
+    }
+  }));
+
+Deno.test("an undo notices a trigger that fired after it was planned", () =>
+  withHistory(1, async ({ db }) => {
+    await db.batch([...SHOP, ...MAXIMUM.schema]);
+    const plan = await new UndoPlanner(db, (await db.execute(MAXIMUM.mistake)).index).plan();
+    await db.execute(MAXIMUM.related);
+    const before = await stateOf(db);
+    await rejects(runUndo(db, plan, false), /fired the trigger added.*: customer \(id = 1\)$/);
+    deepEqual(await stateOf(db), before);
+  }));

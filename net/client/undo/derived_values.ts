@@ -5,11 +5,12 @@
 import { quoteName } from "../../../core/sql_text/quote_name.ts";
 import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
 import type { Counter } from "./counters.ts";
-import { type Remedy, ROLLBACK } from "./refusal.ts";
+import type { Remedy } from "./refusal.ts";
 import type { RowSteps } from "./row_steps.ts";
 import { joined } from "./sql_parts.ts";
 import type { Check, Phases } from "./steps.ts";
 import {
+  fixedColumns,
   isWord,
   nameAt,
   type Trigger,
@@ -18,6 +19,9 @@ import {
   updateOf,
 } from "./trigger_text.ts";
 import type { TriggerPlan } from "./triggers.ts";
+
+/** Matches a comparison such as `old.title <> new.title`, with one token on each line. */
+const CHANGE_TEST = /^(?:old|new)\n\.\n(.+)\n(?:(?:<\n>|!|=|is|not|distinct|from)\n)+(?:old|new)\n\.\n\1$/gm;
 
 /** @param restored the lowercase names of the tables that the user chose to restore regardless */
 export function derivedValueSteps(
@@ -32,12 +36,12 @@ export function derivedValueSteps(
       const [target] = statement.targets;
       if (target === undefined || maintained.has(target) || restored.includes(target)) continue;
       const counted = counters.filter(({ table }) => table === target).map(({ column }) => column);
-      const remedies: readonly Remedy[] = target === trigger.table
-        ? ROLLBACK
-        : [{ option: "leave", table: target }, { option: "restore", table: target }];
+      const assignments = updateOf(statement)?.assignments ?? [];
+      const onlyCounts = assignments.length > 0 &&
+        assignments.every(({ column }) => counted.includes(column));
       for (const steps of groups.filter(({ rows }) => foldCase(rows.table) === trigger.table)) {
-        if (counted.length === 0) before.push(changedInputs(trigger, statement, steps, remedies));
-        after.push(staleAggregates(trigger, statement, steps, counted, remedies));
+        if (!onlyCounts) before.push(changedInputs(trigger, statement, steps, counters));
+        after.push(staleAggregates(trigger, statement, steps, counted));
         if (mayHaveWritten(statement, groups, counted)) after.push(unrestoredSources(trigger, target, steps));
       }
     }
@@ -61,33 +65,53 @@ function mayHaveWritten(
 }
 
 /** Rejects a row that the undo leaves out, because what the trigger wrote for that row would still be reverted. */
-function unrestoredSources({ event, table, object }: Trigger, target: string, steps: RowSteps): Check[] {
+function unrestoredSources(trigger: Trigger, target: string, steps: RowSteps): Check[] {
+  const { event, table, object } = trigger;
   // An update trigger that writes its own table normally sets a column of the same row, which is left out with it.
   if (event === "INSERT" || (event === "UPDATE" && target === table)) return [];
   const problem = `the trigger ${object.name} changed ${target} for rows that are not restored`;
   const check = steps.check(`op = '${event === "DELETE" ? "omitted" : "skipped"}'`, problem);
-  const options = target === table ? ["restore"] as const : ["leave", "restore"] as const;
-  return [{ ...check, remedies: options.map((option) => ({ option, table: target })) }];
+  return [{ ...check, remedies: remediesFor(trigger, target) }];
 }
 
-/** Rejects a row in which the undo reverts one of a statement's inputs, and a later write changed another. */
+/** Rejects a row in which the undo reverts one of a statement's inputs, and a later write fired the trigger again. */
 function changedInputs(
   trigger: Trigger,
-  { tokens, targets }: TriggerStatement,
+  statement: TriggerStatement,
   steps: RowSteps,
-  remedies: readonly Remedy[],
+  counters: readonly Counter[],
 ): Check[] {
-  const names = tokens.flatMap((_, at) =>
-    targets[0] === trigger.table || isWord(tokens[at - 1], ".") ? nameAt(tokens, at) : []
+  if (trigger.event !== "UPDATE") return [];
+  const { tokens, targets: [target] } = statement;
+  const isOwnTable = target === trigger.table;
+  const columnsAmong = (names: readonly string[]): string[] =>
+    steps.rows.columns.filter((name) => names.includes(foldCase(name)));
+  const named = tokens.flatMap((_, at) =>
+    isOwnTable || isWord(tokens[at - 1], ".") ? nameAt(tokens, at) : []
   );
-  const inputs = steps.rows.facts.stored.filter((name) => names.includes(foldCase(name)));
-  if (trigger.event !== "UPDATE" || inputs.length < 2) return [];
-  // A reverted cell that was changed again has its own check.
-  const unedited = inputs.map((name) => `(NOT ${steps.reverts([name])} OR ${steps.isAs("new", [name])})`);
-  const isMixed = steps.exists(`NOT ${steps.isAs("new", inputs)} AND ${joined(unedited, "AND")}`);
-  const problem = `the trigger ${trigger.object.name} derives values from ${inputs.join(", ")}, ` +
-    "of which later writes changed others than the entry did";
-  return [{ ...steps.check(`${steps.reverts(inputs)} AND ${isMixed}`, problem), remedies }];
+  const condition = trigger.when.map((_, at) => nameAt(trigger.when, at));
+  const tested = condition.join("\n").replaceAll(CHANGE_TEST, "").split("\n");
+  // `rewrittenCells` covers the flags and timestamps.
+  const fixed = isOwnTable ? fixedColumns(statement, steps.rows.columns) : [];
+  const inputs = columnsAmong([...named, ...tested].filter((name) => !fixed.includes(name)));
+  const watched = columnsAmong([...named, ...condition, ...trigger.columns ?? []]);
+  if (inputs.length === 0) return [];
+  // A reverted cell that was changed again has its own check, unless it is a counter.
+  const unedited = watched
+    .filter((name) => !counters.some(({ rows, column }) => rows === steps && column === foldCase(name)))
+    .map((name) => `(NOT ${steps.reverts([name])} OR ${steps.isAs("new", [name])})`);
+  const isMixed = steps.exists(`NOT ${steps.isAs("new", watched)} AND ${joined(["1", ...unedited], "AND")}`);
+  const problem = `the trigger ${trigger.object.name} derives values from ${watched.join(", ")}, ` +
+    "which both the entry and later writes changed";
+  return [{
+    ...steps.check(`${steps.reverts(inputs)} AND ${isMixed}`, problem),
+    remedies: remediesFor(trigger, target!),
+  }];
+}
+
+function remediesFor({ table }: Trigger, target: string): Remedy[] {
+  const options = target === table ? ["restore"] as const : ["leave", "restore"] as const;
+  return options.map((option) => ({ option, table: target }));
 }
 
 /** Rejects a result in which a value differs from what the statement's query of the changed table returns. */
@@ -96,7 +120,6 @@ function staleAggregates(
   statement: TriggerStatement,
   steps: RowSteps,
   counted: readonly string[],
-  remedies: readonly Remedy[],
 ): Check[] {
   const update = updateOf(statement);
   if (update === undefined || update.table === trigger.table) return [];
@@ -119,7 +142,7 @@ function staleAggregates(
           quoteName(update.table)
         } WHERE ${where} AND ${stored} IS NOT ${expected}`,
       problem: `${update.table}.${column} would differ from what the trigger ${trigger.object.name} computes`,
-      remedies,
+      remedies: remediesFor(trigger, update.table),
     }];
   });
 }

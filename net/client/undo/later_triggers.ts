@@ -2,7 +2,7 @@
  * Checks the triggers that later writes fired. Without the mistake, they might have written something else. The rows do
  * not show that if a trigger did nothing, as when it takes a maximum or sets a flag that is already set.
  */
-import { foldCase } from "../../../core/sql_text/sql_tokens.ts";
+import { foldCase, tokensOf } from "../../../core/sql_text/sql_tokens.ts";
 import { tableUsesOf } from "../../../core/sql_text/table_uses.ts";
 import type { Counter } from "./counters.ts";
 import type { Examination } from "./examination.ts";
@@ -20,6 +20,7 @@ import {
   scopesOfReads,
 } from "./trigger_scope.ts";
 import {
+  fixedColumns,
   isWord,
   nameAt,
   placeOf,
@@ -141,7 +142,7 @@ function writtenRows(
 
 /** Returns the rows from which a statement derives another table, if the undo takes over that table's maintenance. */
 function readRows(
-  { triggers: { derived, reduced }, counters }: TriggerSearch,
+  { objects, triggers: { derived, reduced }, counters }: TriggerSearch,
   trigger: Trigger,
   statement: TriggerStatement,
   steps: RowSteps,
@@ -157,13 +158,32 @@ function readRows(
     table === trigger.table && !namesIn(value.slice(0, value.findIndex(isSelect))).includes(column) &&
     (target !== table || counters.some((each) => each.table === target && each.column === column))
   ).flatMap(({ value }) => value);
-  return [trigger.when, statement.tokens.filter((token) => !compared.includes(token))].flatMap((tokens) => {
-    const uses = [...tableUsesOf(tokens.map(({ text }) => text).join(" "))];
-    if (!uses.some(({ name, action }) => name === table && action === "read")) return [];
+  const others = statement.tokens.filter((token) => !compared.includes(token));
+  const queries = [trigger.when, others, ...viewsIn(objects, [...trigger.when, ...statement.tokens])];
+  return queries.filter((tokens) => tablesReadBy(tokens).includes(table)).flatMap((tokens) => {
     const readsAll = tokens.some((token, at) => isSelect(token) && isWord(tokens[at + 1], "*"));
     const conditions = changes(steps, readsAll ? steps.rows.columns.map(foldCase) : namesIn(tokens));
     return scopesOfReads(table, tokens).map((scope) => ({ scope, conditions }));
   });
+}
+
+function tablesReadBy(tokens: Tokens): string[] {
+  const uses = [...tableUsesOf(tokens.map(({ text }) => text).join(" "))];
+  return uses.filter(({ action }) => action === "read").map(({ name }) => name);
+}
+
+/** Returns the definitions of the views that SQL reads, directly or through other views. */
+function viewsIn(objects: readonly SchemaObject[], tokens: Tokens): Tokens[] {
+  const views: Tokens[] = [];
+  const names = new Set(tablesReadBy(tokens));
+  // The loop also visits the names that it adds.
+  for (const wanted of names) {
+    const view = objects.find(({ type, name }) => type === "view" && foldCase(name) === wanted);
+    if (view === undefined) continue;
+    views.push([...tokensOf(view.sql)]);
+    for (const name of tablesReadBy(views.at(-1)!)) names.add(name);
+  }
+  return views;
 }
 
 /**
@@ -218,25 +238,19 @@ export interface RewrittenCells {
  * examination, because the row shows that it was updated.
  */
 export function rewrittenCells(triggers: readonly Trigger[], steps: RowSteps): RewrittenCells {
-  const { temporary, columns, updatedColumns, facts: { stored } } = steps.rows;
-  const firings = triggers.filter(({ event }) => event === "UPDATE").flatMap((trigger) =>
-    trigger.statements.filter((statement) => isOwnRowUpdate(trigger, statement, steps)).flatMap(
-      (statement) => {
-        const { assignments, where } = updateOf(statement)!;
-        const listed = stored.filter((name) => trigger.columns?.includes(foldCase(name)) ?? true);
-        const fired = `NOT ${steps.isAs("new", listed)} AND ${withoutEntry(trigger.when, steps)} AND ${
-          withoutEntry(where, steps)
-        }`;
-        // `derivedValueSteps` checks the values that depend on columns.
-        const isFixed = (value: Tokens): boolean =>
-          !value.some((_, at) => columns.some((name) => foldCase(name) === nameAt(value, at)));
-        return [...updatedColumns].filter((name) =>
-          listed.length > 0 &&
-          assignments.some(({ column, value }) => column === foldCase(name) && isFixed(value))
-        ).map((name) => ({ name, fired }));
-      },
-    )
-  );
+  const { temporary, columns, updatedColumns } = steps.rows;
+  const firings: { name: string; fired: string }[] = [];
+  for (const trigger of triggers.filter(({ event }) => event === "UPDATE")) {
+    const listed = columns.filter((name) => trigger.columns?.includes(foldCase(name)) ?? true);
+    for (const statement of trigger.statements) {
+      if (listed.length === 0 || !isOwnRowUpdate(trigger, statement, steps)) continue;
+      const guards = [trigger.when, updateOf(statement)!.where].map((each) => withoutEntry(each, steps));
+      const fired = `NOT ${steps.isAs("new", listed)} AND ${guards.join(" AND ")}`;
+      // `derivedValueSteps` checks the values that depend on columns.
+      const fixed = fixedColumns(statement, columns);
+      for (const name of updatedColumns) if (fixed.includes(foldCase(name))) firings.push({ name, fired });
+    }
+  }
   const before: Write[] = [];
   const conditions = new Map<string, string>();
   for (const [name, own] of Map.groupBy(firings, ({ name }) => name)) {

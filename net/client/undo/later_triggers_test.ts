@@ -115,6 +115,56 @@ const CASES: Readonly<Record<string, Case>> = {
     related: add(9, 1),
     unrelated: "UPDATE customer SET name = 'x'",
   },
+  "a flag that depends on a counter": {
+    schema: [
+      ...COUNT,
+      "ALTER TABLE customer ADD busy DEFAULT 0",
+      trigger("edited", "UPDATE OF n ON customer", "UPDATE customer SET busy = new.n > 2 WHERE id = new.id"),
+    ],
+    mistake: add(8, 1),
+    related: add(9, 1),
+    unrelated: add(9, 2),
+  },
+  "a condition on two columns": {
+    schema: [
+      trigger(
+        "edited",
+        "UPDATE ON ticket WHEN new.state = 'won' AND new.title = 'lamp'",
+        "UPDATE ticket SET stamp = 1 WHERE id = new.id",
+      ),
+    ],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET state = 'won'",
+    unrelated: "UPDATE ticket SET customer = 2",
+  },
+  "a value that is set only once": {
+    schema: [
+      "ALTER TABLE ticket ADD seen",
+      trigger(
+        "edited",
+        "UPDATE OF title, state ON ticket",
+        "UPDATE ticket SET seen = coalesce(seen, 1) WHERE id = new.id",
+      ),
+    ],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET state = 'won'",
+    unrelated: "UPDATE ticket SET customer = 2",
+  },
+  "a maximum that is read from a view": {
+    schema: [
+      NUMBER,
+      "UPDATE customer SET n = 2 WHERE id = 1",
+      "CREATE VIEW newest AS SELECT customer AS owner, max(id) AS n FROM ticket GROUP BY 1",
+      trigger(
+        "removed",
+        "DELETE ON ticket",
+        "UPDATE customer SET n = (SELECT n FROM newest WHERE owner = old.customer) WHERE id = old.customer",
+      ),
+    ],
+    mistake: "DELETE FROM ticket WHERE id = 1",
+    related: "DELETE FROM ticket WHERE id = 2",
+    unrelated: add(9, 2),
+  },
   "a count of distinct values": {
     schema: [
       NUMBER,

@@ -104,6 +104,16 @@ export function updateOf({ tokens, targets: [table] }: TriggerStatement): Update
   return { table: table!, assignments, where: tokens.slice(end + 1) };
 }
 
+/** Returns the lowercase names of the columns that an UPDATE sets without reading any, as to a constant or the time. */
+export function fixedColumns(statement: TriggerStatement, columns: readonly string[]): string[] {
+  const names = columns.map(foldCase);
+  return (updateOf(statement)?.assignments ?? [])
+    .filter(({ value }) =>
+      !value.some(({ text }, at) => !text.startsWith("'") && names.includes(nameAt(value, at)))
+    )
+    .map(({ column }) => column);
+}
+
 /** Evaluates a trigger's expressions for many rows, as if it fired for each one. */
 export class TriggerRows {
   readonly #rows: string;

@@ -85,12 +85,19 @@ function termsOf(trigger: Trigger): Term[] {
         form,
       ) => form.every((word, at) => word === words[at]) && /^[+-]$/.test(words[form.length] ?? ""));
       if (start !== undefined) return [{ ...term, amount: value.slice(start.length), isRecount: false }];
-      const isRecount =
-        /^(?:(?:coalesce|ifnull) \( )?\( select (?:(?:coalesce|ifnull) \( )?(?:count|sum|total) \(/
-          .test(words.join(" "));
+      const isRecount = isPlainAggregate(value);
       return isRecount ? [{ ...term, amount: value, isRecount }] : [];
     })
   );
+}
+
+/** Whether a value is only a count or a sum. Further arithmetic could give a parent without rows another value than 0. */
+function isPlainAggregate(value: Tokens): boolean {
+  const words = value.map((_, at) => nameAt(value, at));
+  const start = /^(?:(?:coalesce|ifnull) \( )?\( select (?:(?:coalesce|ifnull) \( )?(?:count|sum|total) \(/;
+  if (!start.test(words.join(" "))) return false;
+  const { depth } = value[words.indexOf("select")]!;
+  return !value.some((token) => token.depth <= depth && /^[-+*/|]$/.test(token.text));
 }
 
 /** Returns a query with the keys `kN` of the counter's rows, and the `amount` that each one should have. */
@@ -144,7 +151,9 @@ async function counterOf(
   const before = [
     ...temporaryTable(temporary, [...keyNames, "state", "amount"], keyNames, insertions(temporary, recorded)),
     add("now", "-amount"),
-    ...rows === undefined || name === undefined ? [] : rebase(rows, name, temporary),
+    ...rows === undefined || name === undefined
+      ? []
+      : rebase(rows, name, temporary, terms.find(({ isRecount }) => isRecount)),
   ];
   const differences =
     `(SELECT ${key}, sum(amount) AS amount, max(state = 'certain') AS is_certain FROM ${temporary} ` +
@@ -237,7 +246,7 @@ async function readPastSums(
 }
 
 /** Marks the rows whose counter only followed its sum, and adds its later changes to its old and new value. */
-function rebase(steps: RowSteps, column: string, sums: string): Step[] {
+function rebase(steps: RowSteps, column: string, sums: string, recount: Term | undefined): Step[] {
   const { temporary, keys, columns } = steps.rows;
   const [old, now, value, at] = [
     steps.old(column),
@@ -255,9 +264,20 @@ function rebase(steps: RowSteps, column: string, sums: string): Step[] {
   const followsSum = `${areNumbers(now, value)} AND ${now} - ${value} = ${
     select("coalesce(sum(amount), 0)", "'after', 'now'")
   }`;
+  const conditions = [followsSum];
+  if (recount !== undefined) {
+    // A later recount would have corrected a value that was already wrong.
+    conditions.push(`${old} = ${select("-coalesce(sum(amount), 0)", "'before'")}`);
+    // The sum of no rows is NULL.
+    if (nameAt(recount.amount, 2) === "sum") {
+      conditions.push(`(${value} = ${now} OR ${old} + ${value} <> ${now})`);
+    }
+  }
   return [{
     sql: `INSERT INTO ${sums} SELECT ${key.join(", ")}, 'certain', 0 FROM ${temporary} u ` +
-      `WHERE ${areNumbers(old)} AND (u.op = 'delete' OR u.op = 'update' AND ${steps.exists(followsSum)})`,
+      `WHERE ${areNumbers(old)} AND (u.op = 'delete' OR u.op = 'update' AND ${
+        steps.exists(conditions.join(" AND "))
+      })`,
   }, {
     sql:
       `UPDATE ${temporary} AS u SET o${at} = ${old} + (${value} - ${now}), n${at} = ${value} FROM ${steps.table} t ` +

@@ -140,7 +140,10 @@ function writtenRows(
   return [{ scope, conditions }];
 }
 
-/** Returns the rows from which a statement derives another table, if the undo takes over that table's maintenance. */
+/**
+ * Returns the rows that a statement reads to keep a table consistent. A value that it only copies from a third table,
+ * such as a price, counts as read by the later write, and is not repaired.
+ */
 function readRows(
   { objects, triggers: { derived, reduced }, counters }: TriggerSearch,
   trigger: Trigger,
@@ -149,13 +152,14 @@ function readRows(
 ): Exposure[] {
   const table = foldCase(steps.rows.table);
   const target = statement.targets[0]!;
-  const isTakenOver = target === trigger.table
+  const isMaintained = target === trigger.table
     ? derived.has(target) || (reduced.has(trigger) && !isOwnRowUpdate(trigger, statement, steps))
-    : derived.has(target) || target === table;
-  if (!isTakenOver) return [];
+    : derived.has(target) || table === target || table === trigger.table;
+  if (!isMaintained) return [];
   // The counters and `derivedValueSteps` compare these aggregates with the undo's result.
   const compared = (updateOf(statement)?.assignments ?? []).filter(({ column, value }) =>
-    table === trigger.table && !namesIn(value.slice(0, value.findIndex(isSelect))).includes(column) &&
+    table === trigger.table && reduced.has(trigger) &&
+    !namesIn(value.slice(0, value.findIndex(isSelect))).includes(column) &&
     (target !== table || counters.some((each) => each.table === target && each.column === column))
   ).flatMap(({ value }) => value);
   const others = statement.tokens.filter((token) => !compared.includes(token));

@@ -165,6 +165,34 @@ const CASES: Readonly<Record<string, Case>> = {
     related: "DELETE FROM ticket WHERE id = 2",
     unrelated: add(9, 2),
   },
+  "a flag for a parent without children": {
+    schema: [
+      NUMBER,
+      trigger(
+        "removed",
+        "DELETE ON ticket WHEN NOT EXISTS (SELECT 1 FROM ticket WHERE customer = old.customer)",
+        "UPDATE customer SET n = 1 WHERE id = old.customer",
+      ),
+    ],
+    mistake: "UPDATE ticket SET customer = 2 WHERE id = 1",
+    related: "DELETE FROM ticket WHERE id = 4",
+    unrelated: "DELETE FROM ticket WHERE id = 3",
+  },
+  ...Object.fromEntries(([
+    ["a sum with an offset", "(SELECT total(id) FROM ticket WHERE customer = customer.id) + 5", "1"],
+    ["a sum that becomes NULL", "(SELECT sum(id) FROM ticket WHERE customer = customer.id)", "1"],
+    ["a count that was out of date", "(SELECT count(*) FROM ticket WHERE customer = customer.id)", "0"],
+  ] as const).map(([name, value, isFilled]) => [name, {
+    schema: [
+      NUMBER,
+      `UPDATE customer SET n = ${value} WHERE ${isFilled}`,
+      trigger("added", "INSERT ON ticket", `UPDATE customer SET n = ${value} WHERE id = new.customer`),
+      trigger("removed", "DELETE ON ticket", `UPDATE customer SET n = ${value} WHERE id = old.customer`),
+    ],
+    mistake: add(8, 2),
+    related: "DELETE FROM ticket WHERE id = 4",
+    unrelated: add(9, 1),
+  }])),
   "a count of distinct values": {
     schema: [
       NUMBER,

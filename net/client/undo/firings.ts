@@ -78,8 +78,8 @@ export class Firings {
   }
 }
 
-/** Maps values that are equal under any affinity or built-in collation to the same one. */
+/** Maps values that IS finds equal, under any affinity or built-in collation, to one value other than NULL. */
 function normalized(value: string): string {
   const number = `CAST(${value} AS NUMERIC)`;
-  return `iif(${value} = ${number}, ${number}, iif(typeof(${value}) = 'text', lower(rtrim(${value})), ${value}))`;
+  return `iif(${value} = ${number}, ${number}, iif(typeof(${value}) = 'text', lower(rtrim(${value})), coalesce(${value}, '')))`;
 }

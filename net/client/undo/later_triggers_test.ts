@@ -105,6 +105,21 @@ const CASES: Readonly<Record<string, Case>> = {
     related: "UPDATE ticket SET state = 'won'",
     unrelated: "UPDATE ticket SET customer = 2",
   },
+  "a flag whose row is found with IS, in parentheses": {
+    schema: [trigger("edited", "UPDATE ON ticket", "UPDATE ticket SET stamp = 1 WHERE (id IS new.id)")],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET state = 'won'",
+    unrelated: "UPDATE ticket SET state = 'won' WHERE id = 2",
+  },
+  "a flag whose key is NULL": {
+    schema: [
+      "CREATE TABLE cache AS SELECT NULL AS state, 0 AS dirty",
+      trigger("added", "INSERT ON ticket", "UPDATE cache SET dirty = 1 WHERE state IS new.state"),
+    ],
+    mistake: add(8, 1),
+    related: add(9, 1),
+    unrelated: "INSERT INTO ticket (id, state) VALUES (9, 'new')",
+  },
   "a flag that a counter sets": {
     schema: [
       ...COUNT,

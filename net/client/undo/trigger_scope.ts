@@ -36,10 +36,14 @@ export function scopeOfCondition(table: string, rest: Tokens): Scope {
   const end = rest.findIndex((token) => token.depth < depth);
   const tokens = end < 0 ? rest : rest.slice(0, end);
   const own = tokens.filter((token) => token.depth === depth);
-  if (own.some(({ text }) => /^(?:or|case|between|union)$/i.test(text))) return ALL_ROWS;
+  if (own.some(({ text }) => /^(?:or|case|between|union|select)$/i.test(text))) return ALL_ROWS;
   const scope = new Map<string, Operand>();
   for (const part of splitAt(tokens, "and")) {
-    const sides = splitAt(part, "=");
+    if (part.slice(1, -1).every((token) => token.depth > depth) && isWord(part[0], "(")) {
+      for (const [name, operand] of scopeOfCondition(table, part.slice(1))) scope.set(name, operand);
+      continue;
+    }
+    const sides = splitAt(part, part.some((token) => isWord(token, "is")) ? "is" : "=");
     const value = sides.find((side) => side.length === 3 && operandAt(side, 0) !== undefined);
     const column = sides.find((side) =>
       side.length === 1 || (side.length === 3 && nameAt(side, 0) === table)

@@ -47,6 +47,8 @@ interface Exposure {
   readonly conditions: readonly string[];
 }
 
+const CLOCK = /^(?:now|current_timestamp|unixepoch)$/;
+
 /** Rejects the rows that a trigger could reach when a later write fired it, and adds those triggers to the examination. */
 export function laterTriggerChecks(search: TriggerSearch, steps: RowSteps): Check[] {
   const { triggers: { all, derived, maintained }, restored } = search;
@@ -105,7 +107,8 @@ function writtenRows(
   steps: RowSteps,
 ): Exposure[] {
   const { tokens, targets: [table] } = statement;
-  if (table !== foldCase(steps.rows.table) || isOwnRowUpdate(trigger, statement, steps)) return [];
+  if (table !== foldCase(steps.rows.table)) return [];
+  if (isOwnRowUpdate(trigger, statement, steps)) return rowsChangedBack(trigger, statement, steps);
   if (!isWord(tokens[0], "update") && !isWord(tokens[0], "delete")) {
     const toleratesConflicts = tokens.some(({ text }) => /^(?:ignore|replace|conflict)$/i.test(text)) ||
       objects.some((each) => each.name === steps.rows.table && hasKeyword(each, "conflict"));
@@ -138,6 +141,26 @@ function writtenRows(
     ),
   ];
   return [{ scope, conditions }];
+}
+
+/** Other checks see from a row that its own trigger fired again, unless later writes changed the row back. */
+function rowsChangedBack(trigger: Trigger, statement: TriggerStatement, steps: RowSteps): Exposure[] {
+  const { keys, isKeyless } = steps.rows;
+  const listed = firingColumns(trigger, steps);
+  // A timestamp or a version number shows each firing, so the usual triggers need no examination.
+  const showsFirings = updateOf(statement)!.assignments.some(({ column, value }) =>
+    isAddition(column, value) || namesIn(value).some((name) => CLOCK.test(name))
+  );
+  if (listed.length === 0 || showsFirings || isKeyless) return [];
+  const scope = new Map(keys.map(foldCase).map((name) => [name, { side: "new", name } as const]));
+  const named = [...trigger.when, ...statement.tokens].map((_, at, tokens) => nameAt(tokens, at));
+  const isUnchanged = steps.exists(steps.isAs("new", listed));
+  return [{ scope, conditions: changes(steps, named, []).map((reverts) => `${reverts} AND ${isUnchanged}`) }];
+}
+
+/** Returns the columns whose update fires a trigger. */
+function firingColumns({ event, columns }: Trigger, { rows }: RowSteps): string[] {
+  return event === "UPDATE" ? rows.columns.filter((name) => columns?.includes(foldCase(name)) ?? true) : [];
 }
 
 /**
@@ -244,8 +267,8 @@ export interface RewrittenCells {
 export function rewrittenCells(triggers: readonly Trigger[], steps: RowSteps): RewrittenCells {
   const { temporary, columns, updatedColumns } = steps.rows;
   const firings: { name: string; fired: string }[] = [];
-  for (const trigger of triggers.filter(({ event }) => event === "UPDATE")) {
-    const listed = columns.filter((name) => trigger.columns?.includes(foldCase(name)) ?? true);
+  for (const trigger of triggers) {
+    const listed = firingColumns(trigger, steps);
     for (const statement of trigger.statements) {
       if (listed.length === 0 || !isOwnRowUpdate(trigger, statement, steps)) continue;
       const guards = [trigger.when, updateOf(statement)!.where].map((each) => withoutEntry(each, steps));

@@ -10,7 +10,7 @@ import type { UndoChoices } from "./undo_choices.ts";
 interface Case {
   readonly schema: readonly string[];
   readonly mistake: string;
-  /** A write after which the undo must refuse. */
+  /** Writes after which the undo must refuse, separated by semicolons. */
   readonly related: string;
   /** A write after which the undo needs no options. */
   readonly unrelated: string;
@@ -109,6 +109,12 @@ const CASES: Readonly<Record<string, Case>> = {
     schema: [trigger("edited", "UPDATE ON ticket", "UPDATE ticket SET stamp = 1 WHERE (id IS new.id)")],
     mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
     related: "UPDATE ticket SET state = 'won'",
+    unrelated: "UPDATE ticket SET state = 'won' WHERE id = 2",
+  },
+  "a flag whose row was changed and changed back": {
+    schema: [trigger("edited", "UPDATE ON ticket", "UPDATE ticket SET stamp = 1 WHERE rowid = new.rowid")],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET state = 'won';UPDATE ticket SET state = 'open'",
     unrelated: "UPDATE ticket SET state = 'won' WHERE id = 2",
   },
   "a flag whose key is NULL": {
@@ -283,7 +289,7 @@ Deno.test("an undo refuses if its result depends on a trigger that a later write
         const refused = client.database(`refused${at}`);
         await refused.batch([...SHOP, ...schema]);
         const planner = new UndoPlanner(refused, (await refused.execute(mistake)).index);
-        await refused.execute(related);
+        for (const sql of related.split(";")) await refused.execute(sql);
         const rehearse = async (choices: UndoChoices): Promise<unknown> =>
           await runUndo(refused, await planner.plan(choices), true);
         const refusal = await rehearse({}).catch((error) => error);

@@ -21,3 +21,12 @@ Deno.test("an undo examines an hour of 20 writes per second, and refuses beyond 
   equal(updated.size, 0);
   await rejects(readLaterWrites(historyOf(100_001), ["t"], 0, 100_001), /more than 100,000 log entries/);
 });
+
+Deno.test("beyond the limit, a search for fired triggers names the options that avoid it", async () => {
+  const remedies = [{ option: "restore", table: "cache" }] as const;
+  const filter = { table: "t", event: "INSERT", columns: undefined, operands: [], remedies } as const;
+  await rejects(readLaterWrites(historyOf(100_001), ["t"], 0, 100_001, [filter]), {
+    message: /100,000 log entries .* triggers/,
+    remedies,
+  });
+});

@@ -138,7 +138,7 @@ if (passed !== undefined) {
 const isLater = flags.since !== undefined || passed !== undefined || (flags.tier ?? "first") !== "first";
 const isDefault = !isLater && paths.length === 0;
 if (isDefault && !flags.record) {
-  console.log(`Running the first tier: ${plan.jobs.length} files, in about two minutes on two cores`);
+  console.log(`Running the first tier: ${plan.jobs.length} files, in two to four minutes on two cores`);
 } else if (isLater) {
   const minutes = jobs.reduce((sum, job) => sum + secondsOf(job), 0) / WORKERS / 60;
   console.log(`Running ${jobs.length} jobs, which should take about ${Math.ceil(minutes)} minutes`);

@@ -35,7 +35,7 @@ export class SharedMode {
     this.#stored = stored;
     const { mode } = this.#local();
     if (stored !== null && stored.mode !== mode && mode === notedMode(this.#record)) {
-      checked(libc.chmod(cString(this.#record.path), stored.mode));
+      checked(() => libc.chmod(cString(this.#record.path), stored.mode));
     }
     await this.store();
   }

@@ -78,11 +78,14 @@ export class LocalDisk implements LocalDirectory, Disposable {
   }
 
   makeDirectory(path: Path): void {
-    this.#at(path, ({ number }, name) => checked(libc.mkdirat(number, cString(name), OWNER_ALL)));
+    this.#at(path, ({ number }, name) => checked(() => libc.mkdirat(number, cString(name), OWNER_ALL)));
   }
 
   makeSymlink(path: Path, target: string): void {
-    this.#at(path, ({ number }, name) => checked(libc.symlinkat(cString(target), number, cString(name))));
+    this.#at(
+      path,
+      ({ number }, name) => checked(() => libc.symlinkat(cString(target), number, cString(name))),
+    );
   }
 
   link(from: Path, to: Path): void {
@@ -94,11 +97,11 @@ export class LocalDisk implements LocalDirectory, Disposable {
   }
 
   remove(path: Path): void {
-    this.#at(path, ({ number }, name) => checked(libc.unlinkat(number, cString(name), 0)));
+    this.#at(path, ({ number }, name) => checked(() => libc.unlinkat(number, cString(name), 0)));
   }
 
   removeDirectory(path: Path): void {
-    this.#at(path, ({ number }, name) => checked(libc.unlinkat(number, cString(name), At.REMOVEDIR)));
+    this.#at(path, ({ number }, name) => checked(() => libc.unlinkat(number, cString(name), At.REMOVEDIR)));
   }
 
   setAttributes(path: Path, { mode, uid, gid, modifiedNs }: Attributes): void {
@@ -154,7 +157,7 @@ export class LocalDisk implements LocalDirectory, Disposable {
         permittedChild(
           source,
           oldName,
-          () => checked(call(source.number, cString(oldName), target.number, cString(newName), 0)),
+          () => checked(() => call(source.number, cString(oldName), target.number, cString(newName), 0)),
         )));
   }
 }
@@ -191,7 +194,7 @@ function withOwnerAccess<T>(file: Descriptor, work: () => T, denial: unknown): T
 }
 
 function chmod(file: Descriptor, mode: number): void {
-  checked(libc.chmod(cString(file.path), mode & 0o7777));
+  checked(() => libc.chmod(cString(file.path), mode & 0o7777));
 }
 
 function unlessMissing<T>(work: () => T): T | undefined {

@@ -1,7 +1,7 @@
 import type { Origin } from "../../../core/mount/origin.ts";
 import type { Request } from "../fuse/request.ts";
 import { readProcFile } from "../system/descriptor.ts";
-import { Errno, errno, libc, Syscall, SystemError } from "../system/libc.ts";
+import { Errno, libc, Syscall, SystemError, tryCall } from "../system/libc.ts";
 
 export function originOf({ thread }: Pick<Request, "thread">, handle?: number, owner?: string): Origin {
   return {
@@ -20,7 +20,7 @@ export function isCallOf(pid: number, thread: number): boolean {
 /** A request names its thread, and a lock names its process. Signal 0 only checks that they belong together. */
 export function isThreadOf(pid: number, thread: number): boolean {
   return thread !== 0 &&
-    (libc.numericSyscall(Syscall.tgkill, pid, thread, 0) === 0 || errno() !== Errno.SRCH);
+    tryCall(() => libc.numericSyscall(Syscall.tgkill, pid, thread, 0)) !== -Errno.SRCH;
 }
 
 /** Returns undefined if the thread has ended, or this process cannot see it. */

@@ -7,5 +7,5 @@ const UTIME_OMIT = (1n << 30n) - 2n;
 export function setModifiedTime(directory: number, path: RawText, modifiedNs: bigint): void {
   const nanoseconds = (modifiedNs % NS_PER_SECOND + NS_PER_SECOND) % NS_PER_SECOND;
   const times = BigInt64Array.of(0n, UTIME_OMIT, (modifiedNs - nanoseconds) / NS_PER_SECOND, nanoseconds);
-  checked(libc.utimensat(directory, cString(path), times, At.SYMLINK_NOFOLLOW));
+  checked(() => libc.utimensat(directory, cString(path), times, At.SYMLINK_NOFOLLOW));
 }

@@ -1,7 +1,7 @@
 /** Takes record locks and leases on the local disk, and finds the processes that hold locks. */
 import { constants } from "node:os";
 import { Descriptor, readProcFile } from "./descriptor.ts";
-import { checked, Errno, errno, libc, Open, SystemError } from "./libc.ts";
+import { checked, Errno, libc, Open, SystemError, tryCall } from "./libc.ts";
 
 const Fcntl = {
   SETSIG: 10,
@@ -27,8 +27,8 @@ export interface HeldLock {
 /** Fails with `EAGAIN` if another process has the file open. SQLite's own locks would not reveal an idle connection. */
 export function takeLease(file: Descriptor): void {
   // Another open sends this signal. The default, SIGIO, would end the process.
-  checked(libc.fcntl(file.number, Fcntl.SETSIG, constants.signals.SIGURG));
-  checked(libc.fcntl(file.number, Fcntl.SETLEASE, Fcntl.WRLCK));
+  checked(() => libc.fcntl(file.number, Fcntl.SETSIG, constants.signals.SIGURG));
+  checked(() => libc.fcntl(file.number, Fcntl.SETLEASE, Fcntl.WRLCK));
 }
 
 /** Whether no other process has opened the file since `takeLease`. */
@@ -38,19 +38,20 @@ export function hasLease(file: Descriptor): boolean {
 
 /** Returns false if another lock is in the way. The lock lasts until the file is closed. */
 export function lockByte(file: Descriptor, at: number): boolean {
-  const result = libc.fcntlLock(file.number, Fcntl.OFD_SETLK, flockOf(Fcntl.WRLCK, at));
-  if (result < 0 && [Errno.AGAIN, Errno.ACCES].some((each) => each === errno())) return false;
-  return checked(result) === 0;
+  const result = tryCall(() => libc.fcntlLock(file.number, Fcntl.OFD_SETLK, flockOf(Fcntl.WRLCK, at)));
+  if (result === -Errno.AGAIN || result === -Errno.ACCES) return false;
+  if (result < 0) throw new SystemError(-result);
+  return true;
 }
 
 export function unlockByte(file: Descriptor, at: number): void {
-  checked(libc.fcntlLock(file.number, Fcntl.OFD_SETLK, flockOf(Fcntl.UNLCK, at)));
+  checked(() => libc.fcntlLock(file.number, Fcntl.OFD_SETLK, flockOf(Fcntl.UNLCK, at)));
 }
 
 /** Returns one of the other locks on a byte, if there is any. */
 export function lockOn(file: Descriptor, at: number): HeldLock | undefined {
   const lock = flockOf(Fcntl.WRLCK, at);
-  checked(libc.fcntlLock(file.number, Fcntl.OFD_GETLK, lock));
+  checked(() => libc.fcntlLock(file.number, Fcntl.OFD_GETLK, lock));
   const type = Number(lock[0]! & 0xffffn);
   if (type === Fcntl.UNLCK) return undefined;
   const pid = Number(BigInt.asIntN(32, lock[3]!));

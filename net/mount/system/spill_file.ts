@@ -14,7 +14,7 @@ export class SpillFile extends Descriptor implements DiskFile {
   constructor(directory: Descriptor) {
     libc.unlinkat(directory.number, cString(SPILL_NAME), 0);
     super(directory.child(SPILL_NAME, Open.RDWR | Open.CREAT | Open.EXCL, 0o600).number);
-    checked(libc.unlinkat(directory.number, cString(SPILL_NAME), 0));
+    checked(() => libc.unlinkat(directory.number, cString(SPILL_NAME), 0));
   }
 
   size(): number {

@@ -1,3 +1,4 @@
+import { NodeError } from "../base/errors.ts";
 import {
   type CounterReads,
   counterReadsIn,
@@ -24,6 +25,8 @@ export class KnownCounters {
   #hasRowid = true;
   #hasChanges = true;
   #hasTriedInsert = false;
+  /** Whether the client's connection may have values that this reader lacks. Only a query's own text is checked for that. */
+  #rejectsViews = false;
   /** The table of the latest INSERT that changed rows. It may have stored the rowid 0. */
   #insertedInto: string | undefined;
 
@@ -39,8 +42,15 @@ export class KnownCounters {
     this.#insertedInto = undefined;
   }
 
+  /** Starts a request on a reader, whose counters are always 0. */
+  beginQuery(hasConnection: boolean): void {
+    this.begin(hasConnection, hasConnection);
+    this.#rejectsViews = hasConnection;
+  }
+
   /** @throws NodeError */
   beforeStatement(compiled: CompiledStatement): void {
+    if (this.#rejectsViews) this.#requireNoView(compiled);
     if (this.#mayReadUnset(compiled)) {
       const { rowid, changes } = this.#readsOf(compiled);
       // A built-in procedure sets the counters without a statement of the client.
@@ -75,6 +85,16 @@ export class KnownCounters {
     return facts.counterCallers.length > 0 && !(this.#hasRowid && this.#hasChanges);
   }
 
+  #requireNoView({ facts, sql }: CompiledStatement): void {
+    const view = facts.counterCallers.find((name) => this.#definitionsOf(name).length > 0);
+    if (view === undefined || !evaluatesExpressions(sql)) return;
+    throw new NodeError(
+      "statement_refused",
+      `Cannot run the query: the view ${view} calls last_insert_rowid(), changes() or total_changes(), and does not ` +
+        "have this connection's values; call the function in the query itself",
+    );
+  }
+
   #requireRowid(): void {
     this.#hasRowid ||= this.#session.connection.lastInsertRowid() !== 0 || this.#hasStoredZero();
     if (!this.#hasRowid) throw unsetCounter("rowid");
@@ -89,15 +109,19 @@ export class KnownCounters {
   #readsOf(compiled: CompiledStatement): CounterReads {
     const known = this.#reads.get(compiled);
     if (known !== undefined) return known;
-    const query = textQueryIn(this.#session);
-    const views = compiled.facts.counterCallers.flatMap((name) =>
-      name === "" ? [] : query(this.#session.policy.usesTemporary ? ALL_VIEWS : VIEWS, [name]).flat()
-    );
+    const views = compiled.facts.counterCallers.flatMap((name) => this.#definitionsOf(name));
     // The statement comes last, so that its RETURNING clause does not include the views.
     const reads = counterReadsIn(
       evaluatesExpressions(compiled.sql) ? [...views, compiled.sql].join("\n") : "",
     );
     this.#reads.set(compiled, reads);
     return reads;
+  }
+
+  /** Returns nothing if the caller is a trigger, a common table expression or the statement itself. */
+  #definitionsOf(caller: string): string[] {
+    if (caller === "") return [];
+    return textQueryIn(this.#session)(this.#session.policy.usesTemporary ? ALL_VIEWS : VIEWS, [caller])
+      .flat();
   }
 }

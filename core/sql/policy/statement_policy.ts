@@ -88,7 +88,7 @@ const TABLE_CHANGES: ReadonlySet<number> = new Set([
 const NO_TABLES: readonly string[] = [];
 
 const RANDOM_FUNCTION = /^random(blob)?$/i;
-const COUNTER_FUNCTION = /^(last_insert_rowid|changes)$/i;
+const COUNTER_FUNCTION = /^(last_insert_rowid|(total_)?changes)$/i;
 const SCHEMA_TABLE = /^sqlite_(temp_)?master$/;
 const PRAGMA_TABLE = /^pragma_/i;
 const RAW_PAGE_TABLE = /^(sqlite_dbpage|dbstat)$/i;
@@ -146,7 +146,7 @@ export interface StatementFacts {
   readonly savepoint: "BEGIN" | "RELEASE" | "ROLLBACK" | undefined;
   /** A function in the statement, such as `random`, whose result differs from call to call. */
   readonly volatileFunction: string | undefined;
-  /** The triggers and views that call `last_insert_rowid()` or `changes()`. An empty name is the statement itself. */
+  /** The triggers and views that call a counter function, such as `changes()`. An empty name is the statement itself. */
   readonly counterCallers: readonly string[];
   /** Whether the statement reads raw pages, including the database header. */
   readonly readsRawPages: boolean;

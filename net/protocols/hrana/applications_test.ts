@@ -186,3 +186,20 @@ Deno.test("the health check needs no token, and reveals no database", async () =
   }
   equal(await statusOf("GET", "/v1/databases/health"), 401);
 });
+
+Deno.test("a view returns the connection's counters or an error, but never a reader's zeros", async () => {
+  await using app = await start();
+  const functions = ["changes", "last_insert_rowid", "total_changes"];
+  await app.run([
+    "CREATE TABLE t (id INTEGER PRIMARY KEY)",
+    ...functions.map((name) => `CREATE VIEW ${name}_view AS SELECT ${name}()`),
+  ]);
+  for (const name of functions) {
+    const [insert, query] = ["REPLACE INTO t VALUES (1)", `SELECT * FROM ${name}_view`];
+    for (const statements of [[insert, query], [insert, "BEGIN", query]]) {
+      match(String((await app.run(statements)).at(-1)), new RegExp(`view ${name}_view.*in the query itself`));
+    }
+    equal((await app.run(["BEGIN", insert, query])).at(-1), "1");
+    equal((await app.run([`WITH own AS (SELECT ${name}()) SELECT * FROM own`])).at(-1), "0");
+  }
+});

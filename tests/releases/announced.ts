@@ -51,7 +51,15 @@ export const REMOVED: readonly Removal[] = [
 ];
 
 /** Results that have changed. Each names the reference that shows the correct one. */
-export const CORRECTED: readonly Correction[] = [];
+export const CORRECTED: readonly Correction[] = [
+  {
+    changelog: "These functions now fail until their own request or transaction has set them",
+    reference: "SQLite",
+    scripts: /\b(?:changes|last_insert_rowid)\(/,
+    mayBeRejected: true,
+    entries: ["batch", "line"],
+  },
+];
 
 /** Looks up the corrected results. */
 export class Corrections {

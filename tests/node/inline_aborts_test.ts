@@ -11,8 +11,8 @@ import { HANDOVER, InlineCluster, type Step } from "../support/inline_cluster.ts
 import { inExecutor, inlineEngine } from "../support/inline_engine.ts";
 import { sized } from "../support/rotation.ts";
 
-/** The soak aborts at every step. */
-const STRIDE = sized(797, 1);
+/** Set `ABORT_STRIDE=1` to abort at every step. That takes about 90 minutes, which is more than a soak job may take. */
+const STRIDE = Number(Deno.env.get("ABORT_STRIDE") ?? sized(797, 23));
 const SCHEMA = [
   "CREATE TABLE ticket (id INTEGER PRIMARY KEY, meta DEFAULT '{}' CHECK (json_valid(meta)), replies DEFAULT 0)",
   "CREATE TABLE reply (id INTEGER PRIMARY KEY, ticket REFERENCES ticket ON DELETE CASCADE, body UNIQUE)",

@@ -102,7 +102,7 @@ const DRIVERS = {
     });
     return adapt(createPool(url));
   },
-  /** With a token, it uses TLS and the tables that the application without one created. */
+  /** With a token, it uses TLS. Each application has its own schema, because the invariants count its own writes. */
   async postgres({ url, token }) {
     const { default: postgres } = await import("postgres");
     const templates = {};
@@ -119,14 +119,14 @@ const DRIVERS = {
         return { results: all.map((rows) => ({ rows })) };
       },
     });
+    const connection = { search_path: token === undefined ? "plain" : "tls" };
     // postgres.js verifies a certificate only against a host name.
     const sql = token === undefined
-      ? postgres(url)
-      : postgres(url.replace("127.0.0.1", "localhost"), { password: token, ssl: "verify-full" });
-    if (token === undefined) {
-      for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));
-      for (const text of [...SHOP_SCHEMA.postgres, ...BLOG_SCHEMA, "VACUUM ANALYZE"]) await sql.unsafe(text);
-    }
+      ? postgres(url, { connection })
+      : postgres(url.replace("127.0.0.1", "localhost"), { connection, password: token, ssl: "verify-full" });
+    await sql.unsafe(`CREATE SCHEMA ${connection.search_path}`);
+    for (const text of SCHEMA) await sql.unsafe(text.replace("INTEGER PRIMARY", "SERIAL PRIMARY"));
+    for (const text of [...SHOP_SCHEMA.postgres, ...BLOG_SCHEMA, "VACUUM ANALYZE"]) await sql.unsafe(text);
     const kysely = new Kysely({ dialect: new PostgresDialect({ pool: asPgPool(sql) }) });
     const kyselyTransaction = (work) => kysely.transaction().execute(work);
     return { ...adapt(sql), dialect: "postgres", kyselyTransaction };

@@ -13,6 +13,8 @@ import type { StatementOutcome } from "./values.ts";
 
 const VIEWS = "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
 const ALL_VIEWS = `${VIEWS} UNION ALL ${VIEWS.replace("main.", "temp.")}`;
+/** MySQL's SHOW statements use this condition to require that a table exists. It reads no row. */
+const EXISTENCE_CHECK = / AND \(SELECT 1 FROM (?:main|temp)\."(?:[^"]|"")*" LIMIT 0\) IS NULL/;
 const HAS_ROWIDS = "SELECT '' FROM pragma_table_list(?) WHERE type <> 'view' AND NOT wr";
 
 /**
@@ -87,7 +89,7 @@ export class KnownCounters {
 
   #requireNoView({ facts, sql }: CompiledStatement): void {
     const view = facts.counterCallers.find((name) => this.#definitionsOf(name).length > 0);
-    if (view === undefined || !evaluatesExpressions(sql)) return;
+    if (view === undefined || !evaluatesExpressions(sql) || EXISTENCE_CHECK.test(sql)) return;
     throw new NodeError(
       "statement_refused",
       `Cannot run the query: the view ${view} calls last_insert_rowid(), changes() or total_changes(), and does not ` +

@@ -1,6 +1,8 @@
 /** Tests the schema metadata that tools read. */
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { withClient } from "./with_server.ts";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { AS_ROWS } from "../../core/base/settings.ts";
+import { PacketClient } from "./packet_client.ts";
+import { withClient, withServer } from "./with_server.ts";
 
 Deno.test("tables report InnoDB as their engine, because some applications list no others", async () => {
   await withClient(async (client) => {
@@ -179,5 +181,22 @@ Deno.test("a query about one table does not examine the others", async () => {
         "3",
       );
     }
+  });
+});
+
+Deno.test("another protocol's view that calls a counter function can be described, but not queried", async () => {
+  await withServer(undefined, async (port, _access, _events, node) => {
+    const statements = [{ sql: "CREATE VIEW v AS SELECT changes() AS n", parameters: [] }];
+    await node.write({ database: "main", timeoutMs: 30_000, ...AS_ROWS, kind: "execute", statements });
+    const client = await PacketClient.connect(port);
+    strictEqual(await client.logIn("anyone"), 0);
+    await client.run("CREATE TABLE t (id INT)", "INSERT INTO t VALUES (1)");
+    await rejects(client.rows("SELECT * FROM v"), /view v calls/);
+    for (const sql of ["SHOW COLUMNS FROM v", "SHOW FULL FIELDS FROM `v` FROM main", "DESCRIBE v"]) {
+      deepStrictEqual((await client.rows(sql)).map(([name]) => name), ["n"], sql);
+    }
+    deepStrictEqual(await client.rows("SHOW INDEX FROM v"), []);
+    match((await client.rows("SHOW CREATE VIEW v"))[0]![1]!, /changes\(\)/);
+    client.close();
   });
 });

@@ -199,9 +199,6 @@ Deno.test("a view returns the connection's counters or an error, but never a rea
     for (const statements of [[insert, query], [insert, "BEGIN", query]]) {
       match(String((await app.run(statements)).at(-1)), new RegExp(`view ${name}_view.*in the query itself`));
     }
-    // MySQL's SHOW COLUMNS has this condition.
-    const exists = `SELECT 7 WHERE 1 AND (SELECT 1 FROM main."${name}_view" LIMIT 0) IS NULL`;
-    deepStrictEqual(await app.run([exists]), ["7"]);
     equal((await app.run(["BEGIN", insert, query])).at(-1), "1");
     equal((await app.run([`WITH own AS (SELECT ${name}()) SELECT * FROM own`])).at(-1), "0");
   }

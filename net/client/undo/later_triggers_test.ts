@@ -274,31 +274,29 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-Deno.test("an undo refuses if its result depends on a trigger that a later write fired", (test) =>
-  withHistory(1, async ({ client }) => {
-    for (const [at, [name, { schema, mistake, related, unrelated }]] of Object.entries(CASES).entries()) {
-      await test.step(name, async () => {
-        const [db, control] = [client.database(`db${at}`), client.database(`control${at}`)];
-        await control.batch([...SHOP, ...schema, unrelated]);
-        await db.batch([...SHOP, ...schema]);
-        const { index } = await db.execute(mistake);
-        await db.execute(unrelated);
-        await undo(db, index);
-        deepEqual(await stateOf(db), await stateOf(control));
+for (const [name, { schema, mistake, related, unrelated }] of Object.entries(CASES)) {
+  Deno.test(`an undo refuses if its result depends on a later write's trigger: ${name}`, () =>
+    withHistory(1, async ({ client }) => {
+      const [db, control] = [client.database("db"), client.database("control")];
+      await control.batch([...SHOP, ...schema, unrelated]);
+      await db.batch([...SHOP, ...schema]);
+      const { index } = await db.execute(mistake);
+      await db.execute(unrelated);
+      await undo(db, index);
+      deepEqual(await stateOf(db), await stateOf(control));
 
-        const refused = client.database(`refused${at}`);
-        await refused.batch([...SHOP, ...schema]);
-        const planner = new UndoPlanner(refused, (await refused.execute(mistake)).index);
-        for (const sql of related.split(";")) await refused.execute(sql);
-        const rehearse = async (choices: UndoChoices): Promise<unknown> =>
-          await runUndo(refused, await planner.plan(choices), true);
-        const refusal = await rehearse({}).catch((error) => error);
-        ok(refusal instanceof UndoRefused, "the undo must refuse");
-        const { alternatives } = await findNextSteps(refusal, {}, rehearse);
-        ok(alternatives.length > 0, refusal.message);
-      });
-    }
-  }));
+      const refused = client.database("refused");
+      await refused.batch([...SHOP, ...schema]);
+      const planner = new UndoPlanner(refused, (await refused.execute(mistake)).index);
+      for (const sql of related.split(";")) await refused.execute(sql);
+      const rehearse = async (choices: UndoChoices): Promise<unknown> =>
+        await runUndo(refused, await planner.plan(choices), true);
+      const refusal = await rehearse({}).catch((error) => error);
+      ok(refusal instanceof UndoRefused, "the undo must refuse");
+      const { alternatives } = await findNextSteps(refusal, {}, rehearse);
+      ok(alternatives.length > 0, refusal.message);
+    }));
+}
 
 Deno.test("an undo notices a trigger that fired after it was planned", () =>
   withHistory(1, async ({ db }) => {

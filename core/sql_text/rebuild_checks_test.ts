@@ -70,6 +70,11 @@ const CASES: Record<string, readonly [applied: string[], migration: string[], Re
     [...SWAP, "INSERT INTO search (search, rank) VALUES ('rebuild', NULL)"],
     PASSES,
   ],
+  "a row has the command's word": [
+    EXTERNAL,
+    [...SWAP, "INSERT INTO search (body) VALUES ('rebuild')"],
+    /pointing at other rows.*VALUES \('rebuild'\)/s,
+  ],
   "the index is rebuilt too early": [EXTERNAL, [REBUILD, ...RENUMBER], RENUMBERED],
   "the index is rebuilt later": [EXTERNAL, RENUMBER, PASSES, [REBUILD]],
   "the index is dropped later": [EXTERNAL, RENUMBER, PASSES, ["DROP TABLE search"]],

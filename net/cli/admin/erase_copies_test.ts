@@ -126,29 +126,57 @@ Deno.test("a named copy that was dropped and forgotten keeps an erasure from bei
   deepStrictEqual([(await scene.erase({ status: true })).code, scene.inArchive()], [0, []]);
 });
 
+Deno.test("a named copy does not count if the leader knows that it is a neighbor's, or later than the erasure", async () => {
+  await using scene = await start(1);
+  const { cluster, client } = scene;
+  const keep = async (database: string, keepAs: string): Promise<void> => {
+    await scene.rollBack(database, { keepAs });
+    await cluster.advance(3_000, 100);
+  };
+  await scene.run("CREATE TABLE other (a)", "neighbor");
+  // The return to the copy gives the name to a database that is older than both named copies.
+  await keep("shop", "former");
+  const { keptAs } = await cluster.finish(scene.db.rollback({ to: "former" }));
+  await keep("neighbor", "theirs");
+  for (const name of [keptAs, "theirs"]) await cluster.finish(client.dropDatabase(name));
+  await scene.follow((await scene.erase()).text);
+  await keep("shop", "later");
+  await cluster.finish(client.dropDatabase("later"));
+  await scene.expireLog();
+  const { code, text } = await scene.erase({ status: true });
+  deepStrictEqual(
+    [code, (await copiesOf(scene, "shop")).filter((name) => name.endsWith("?"))],
+    [0, []],
+    text,
+  );
+});
+
 Deno.test("the database that replaced a named copy may be a copy too", async () => {
-  for (const isRestored of [false, true]) {
+  for (const replacement of ["restore", "rollback", "rollback, and its copies stay"]) {
     await using scene = await start(1, { hasArchive: false });
     const { cluster, client } = scene;
     await scene.run(FILL);
     await scene.rollBack("shop", { keepAs: "kept" });
-    if (isRestored) await restore(scene, "kept");
-    else {
-      const copies = [await scene.rollBack("kept"), await scene.rollBack("kept")];
-      for (const copy of copies) await cluster.finish(client.dropDatabase(copy));
+    const copies: string[] = [];
+    if (replacement === "restore") await restore(scene, "kept");
+    else copies.push(await scene.rollBack("kept"), await scene.rollBack("kept"));
+    if (replacement === "rollback") {
+      for (const copy of copies.splice(0)) await cluster.finish(client.dropDatabase(copy));
     }
     await scene.run("DELETE FROM note", "kept");
     await scene.erase({ database: "kept" });
     await scene.run("DELETE FROM note");
     const { code, text } = await scene.erase();
-    deepStrictEqual(
-      [code, await copiesOf(scene, "shop"), await scene.follow(text)],
-      [1, ["kept?"], []],
-      text,
-    );
+    strictEqual(code, 1);
+    match((await copiesOf(scene, "shop")).join(), copies.length > 0 ? /^kept\?,kept-undone/ : /^kept\?$/);
+    doesNotMatch(text, /walraft (drop|erase) kept /);
 
     // The copy is unchanged since its last erasure, but that one preceded the original's.
     await scene.erase({ database: "kept" });
+    for (const database of copies) {
+      await cluster.finish(client.dropDatabase(database));
+      await scene.erase({ database });
+    }
     await scene.expireLog();
     deepStrictEqual([(await scene.erase({ status: true })).code, scene.inFiles()], [0, []]);
   }
@@ -161,6 +189,7 @@ Deno.test("an erasure is not confirmed after a rollback to the database that rep
   await scene.rollBack("kept");
   await scene.cluster.finish(scene.db.rollback({ to: "kept" }));
   match((await scene.erase({ status: true })).text, /database from before the erasure/);
+  doesNotMatch((await copiesOf(scene, "shop")).join(), /^shop\??(,|$)/);
 });
 
 Deno.test("a named copy that was restored without its former name may be a copy", async () => {

@@ -81,7 +81,8 @@ Deno.test("a dropped copy is found among the archive's names, and a truncated na
   forgetDrops(scene);
   const [shop, long] = [await scene.erase(), await scene.erase({ database: LONG })];
   deepStrictEqual([shop.code, long.code, await copiesOf(scene, LONG)], [1, 1, [copies[2], `${copies[1]}?`]]);
-  match(long.text, /\(dropped\) may be a copy/);
+  match(long.text, /\(dropped\) may be a copy, but its name is truncated/);
+  doesNotMatch(shop.text, /may be a copy/);
   deepStrictEqual(await scene.follow(shop.text + long.text), [`erase ${copies[0]}`, `erase ${copies[2]}`]);
 
   // The archive has no file of this copy now, but its erasure is unfinished.
@@ -121,6 +122,7 @@ Deno.test("a named copy that was dropped and forgotten keeps an erasure from bei
   const { code, text } = await scene.erase({ status: true });
   deepStrictEqual([code, await copiesOf(scene, "shop"), await scene.follow(text)], [1, ["mine?"], []], text);
   match(text, /mine \(dropped\) may be a copy, but its original is uncertain/);
+  match(text, /until it is erased too.*name is in use again/s);
   await scene.erase({ database: "mine" });
   await scene.expireLog();
   deepStrictEqual([(await scene.erase({ status: true })).code, scene.inArchive()], [0, []]);
@@ -200,6 +202,7 @@ Deno.test("a named copy that was restored without its former name may be a copy"
   const { code, text } = await scene.erase();
   deepStrictEqual([code, await copiesOf(scene, "shop")], [1, ["kept?"]], text);
   match(text, /until it is dropped and erased too/);
+  doesNotMatch(text, /name is in use again/);
   await cluster.finish(client.dropDatabase("kept"));
   await scene.erase({ database: "kept" });
   await scene.expireLog();
@@ -207,20 +210,36 @@ Deno.test("a named copy that was restored without its former name may be a copy"
 });
 
 Deno.test("the archive shows a named copy that was resumed or replaced, or whose name was reused", async () => {
-  for (const steps of ["resume drop forget", "drop create", "drop create drop", "rollback forget"]) {
+  const histories = [
+    "resume drop forget",
+    "drop create",
+    "drop create drop",
+    "rollback forget",
+    "drop create drop restart",
+    "earlier drop create drop restart",
+  ];
+  for (const steps of histories) {
     await using scene = await start(1);
     const { cluster, client } = scene;
     // The leader has searched the archive before the copy exists.
     if (!steps.includes("resume")) await scene.erase();
+    if (steps.includes("earlier")) {
+      await scene.run("CREATE TABLE other AS SELECT 1", "kept");
+      await cluster.advance(3_000, 100);
+      await cluster.finish(client.dropDatabase("kept"));
+    }
     await scene.run(FILL);
     await scene.rollBack("shop", { keepAs: "kept" });
-    for (const step of steps.split(" ")) {
+    for (const step of steps.replace("earlier ", "").split(" ")) {
       await cluster.advance(3_000, 100);
       if (step === "resume") await cluster.finish(client.database("kept").resume());
       else if (step === "drop") await cluster.finish(client.dropDatabase("kept"));
       else if (step === "create") await scene.run("CREATE TABLE other AS SELECT 1", "kept");
       else if (step === "forget") forgetDrops(scene);
-      else {
+      else if (step === "restart") {
+        await scene.restart();
+        await cluster.advance(20_000, 100);
+      } else {
         const copy = await scene.rollBack("kept");
         await cluster.finish(client.dropDatabase(copy));
         await scene.erase({ database: copy });

@@ -78,6 +78,12 @@ const CASES: Readonly<Record<string, Case>> = {
     related: add(9, 2, "RUG"),
     unrelated: add(9, 2, "bed"),
   },
+  "a table that ignores conflicts": {
+    schema: TAGS.map((sql) => sql.replace(" OR IGNORE", "").replace("KEY)", "KEY ON CONFLICT IGNORE)")),
+    mistake: add(8, 1),
+    related: add(9, 2),
+    unrelated: add(9, 2, "bed"),
+  },
   "the removal of an unused row": {
     schema: [...TAGS, add(8, 1, "lamp")],
     mistake: "DELETE FROM ticket WHERE id = 8",
@@ -126,6 +132,35 @@ const CASES: Readonly<Record<string, Case>> = {
     related: add(9, 1),
     unrelated: "INSERT INTO ticket (id, state) VALUES (9, 'new')",
   },
+  ...Object.fromEntries(([
+    ["a hidden rowid", "ticket = new.rowid"],
+    ["invalid text", "ticket = new.title"],
+  ] as const).map(([key, condition]) => [`a flag whose key is ${key}`, {
+    schema: [
+      "UPDATE ticket SET title = x'ff' || '' WHERE id = 1",
+      "CREATE TABLE cache AS SELECT 1 AS ticket, 0 AS dirty UNION SELECT x'ff' || '', 0",
+      trigger("edited", "UPDATE OF state, stamp ON ticket", `UPDATE cache SET dirty = 1 WHERE ${condition}`),
+    ],
+    mistake: "UPDATE ticket SET state = 'won' WHERE id = 1",
+    related: "UPDATE ticket SET stamp = 1 WHERE id = 1",
+    unrelated: "UPDATE ticket SET customer = 2",
+  }])),
+  ...Object.fromEntries([
+    "EXISTS (SELECT 1 FROM customer WHERE name = 'a')",
+    "new.rowid > 0 AND typeof(new.title) <> 'title'",
+  ].map((condition) => [`a flag in the same row, if ${condition}`, {
+    schema: [
+      "ALTER TABLE ticket ADD typeof",
+      trigger(
+        "edited",
+        `UPDATE OF title, state ON ticket WHEN ${condition}`,
+        "UPDATE ticket SET stamp = 1 WHERE id = new.id",
+      ),
+    ],
+    mistake: "UPDATE ticket SET title = 'x' WHERE id = 1",
+    related: "UPDATE ticket SET state = 'won'",
+    unrelated: "UPDATE ticket SET customer = 2",
+  }])),
   "a flag that a counter sets": {
     schema: [
       ...COUNT,
@@ -235,6 +270,24 @@ const CASES: Readonly<Record<string, Case>> = {
     mistake: "UPDATE customer SET n = n - 1",
     related: "DELETE FROM ticket WHERE id = 4",
     unrelated: "DELETE FROM ticket WHERE id = 1",
+  },
+  "a counter with an upper limit": {
+    schema: [
+      NUMBER,
+      trigger("added", "INSERT ON ticket", "UPDATE customer SET n = n + 1 WHERE id = new.customer AND n < 1"),
+    ],
+    mistake: add(8, 1),
+    related: add(9, 1),
+    unrelated: add(9, 2),
+  },
+  "a table that is copied with SELECT *": {
+    schema: [
+      "CREATE TABLE mirror AS SELECT * FROM customer WHERE 0",
+      trigger("added", "INSERT ON customer", "INSERT INTO mirror SELECT * FROM customer WHERE id < new.id"),
+    ],
+    mistake: "UPDATE customer SET name = 'x' WHERE id = 1",
+    related: "INSERT INTO customer VALUES (9, 'z')",
+    unrelated: add(9, 2),
   },
   "a counter that another trigger resets": {
     schema: [

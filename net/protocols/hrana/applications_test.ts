@@ -1,5 +1,5 @@
 /** Tests what applications need in order to start, through a follower's HTTP handler. */
-import { deepStrictEqual, equal, match } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, equal, match } from "node:assert/strict";
 import { bodyText, request, type RequestParts } from "../../../tests/support/http_fixture.ts";
 import { NodeCluster } from "../../../tests/support/node_cluster.ts";
 import { openAccess } from "../../../tests/support/open_access.ts";
@@ -199,6 +199,7 @@ Deno.test("a view returns the connection's counters or an error, but never a rea
     for (const statements of [[insert, query], [insert, "BEGIN", query]]) {
       match(String((await app.run(statements)).at(-1)), new RegExp(`view ${name}_view.*in the query itself`));
     }
+    doesNotMatch(String(await app.run([`EXPLAIN QUERY PLAN ${query}`])), /in the query itself/);
     equal((await app.run(["BEGIN", insert, query])).at(-1), "1");
     equal((await app.run([`WITH own AS (SELECT ${name}()) SELECT * FROM own`])).at(-1), "0");
   }

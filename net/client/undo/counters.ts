@@ -162,9 +162,9 @@ async function counterOf(
     rows === undefined ? "0" : `EXISTS (SELECT 1 FROM ${rows.rows.temporary} u ` +
       `WHERE ${pairsEqual(numbered("u.k", keys), numbered("d.k", keys))} AND u.op IN (${ops}))`;
   const isUntouched = `NOT ${hasOp("'insert', 'update', 'delete', 'skipped', 'omitted'")}`;
-  const isUncertain = `${choices.keepEdited ? "0" : hasOp("'update'")} OR ${
-    checksAllRows ? isUntouched : "0"
-  }`;
+  // A deleted row's counter is uncertain if it was no number, such as a NULL that its trigger takes for 0.
+  const isRestoredRow = hasOp(choices.keepEdited ? "'delete'" : "'update', 'delete'");
+  const isUncertain = `${isRestoredRow} OR ${checksAllRows ? isUntouched : "0"}`;
   const isAdjusted = `is_certain AND ${hasOp("'update', 'delete'")}`;
   const mayAdjust = rows === undefined || terms.every((term) => term.isRecount || hasFixedShares(term, rows));
   const remedies: Remedy[] = [{ option: "leave", table }, { option: "restore", table }];

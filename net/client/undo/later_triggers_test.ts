@@ -234,6 +234,20 @@ const CASES: Readonly<Record<string, Case>> = {
     related: "DELETE FROM ticket WHERE id = 4",
     unrelated: "DELETE FROM ticket WHERE id = 3",
   },
+  "a flag whose condition reads a view": {
+    schema: [
+      NUMBER,
+      "CREATE VIEW owner AS SELECT customer AS id FROM ticket",
+      trigger(
+        "removed",
+        "DELETE ON ticket WHEN old.customer NOT IN (SELECT id FROM owner)",
+        "UPDATE customer SET n = 1 WHERE id = old.customer",
+      ),
+    ],
+    mistake: "UPDATE ticket SET customer = 2 WHERE id = 1",
+    related: "DELETE FROM ticket WHERE id = 4",
+    unrelated: "UPDATE customer SET name = 'x'",
+  },
   ...Object.fromEntries(([
     ["a sum with an offset", "(SELECT total(id) FROM ticket WHERE customer = customer.id) + 5", "1"],
     ["a sum that becomes NULL", "(SELECT sum(id) FROM ticket WHERE customer = customer.id)", "1"],
@@ -305,6 +319,24 @@ const CASES: Readonly<Record<string, Case>> = {
     related: "UPDATE customer SET name = 'x' WHERE id = 1",
     unrelated: "UPDATE customer SET name = 'x' WHERE id = 2",
   },
+  ...Object.fromEntries(([
+    ["whose counter is NULL", "NULL", "INSERT ON ticket"],
+    ["whose counter is text", "'5'", "INSERT ON ticket"],
+    ["by a trigger for deletions", "5", "DELETE ON ticket"],
+  ] as const).map(([name, value, event]) => {
+    const isInsert = event.startsWith("INSERT");
+    const update = `UPDATE tally SET n = coalesce(n, 0) + 1 WHERE id = ${isInsert ? "new" : "old"}.customer`;
+    return [`an addition to a deleted row ${name}`, {
+      schema: [
+        "CREATE TABLE tally (id INTEGER PRIMARY KEY, n)",
+        `INSERT INTO tally SELECT id, ${value} FROM customer`,
+        trigger("counted", event, update),
+      ],
+      mistake: "DELETE FROM tally WHERE id = 1",
+      related: isInsert ? add(9, 1) : "DELETE FROM ticket WHERE id = 1",
+      unrelated: isInsert ? add(9, 2) : "DELETE FROM ticket WHERE id = 4",
+    }];
+  })),
   "a copy in a later row": {
     schema: [
       ...NOTES,
@@ -359,4 +391,15 @@ Deno.test("an undo notices a trigger that fired after it was planned", () =>
     const before = await stateOf(db);
     await rejects(runUndo(db, plan, false), /fired the trigger added.*: customer \(id = 1\)$/);
     deepEqual(await stateOf(db), before);
+  }));
+
+Deno.test("an undo assumes that an entry whose rows it cannot read has fired a trigger", () =>
+  withHistory(1, async ({ db }) => {
+    await db.batch([...SHOP, ...NOTES, COPY_NAME]);
+    const { index } = await db.execute("DELETE FROM note WHERE id = 1");
+    await db.batch([
+      "UPDATE customer SET name = 'x' WHERE id = 1",
+      "ALTER TABLE customer RENAME id TO number",
+    ]);
+    await rejects(undo(db, index), /fired the trigger renamed/);
   }));

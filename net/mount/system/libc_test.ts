@@ -20,4 +20,11 @@ Deno.test("a failed call reports its own error, although the runtime has overwri
   };
   throws(() => checked(findMissing), { errno: Errno.NOENT });
   deepStrictEqual(tryCall(readNothing), -Errno.AGAIN);
+
+  let calls = 0;
+  const result = tryCall(() => {
+    calls++;
+    return findMissing();
+  });
+  deepStrictEqual([result, calls], [-Errno.NOENT, 1]);
 });

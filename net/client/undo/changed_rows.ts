@@ -38,6 +38,8 @@ export class ChangedRows {
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
   /** The columns that at least one update changed. */
   readonly updatedColumns = new Set<string>();
+  /** The columns that at least one update changed to NULL. */
+  readonly nulledColumns = new Set<string>();
   /** The keys of the updated and the deleted rows, each as a list of literals. */
   readonly changedKeys = { update: [] as string[], delete: [] as string[] };
   /** The values that the undo puts back into each foreign key, each as a list of literals. */
@@ -117,9 +119,10 @@ export class ChangedRows {
     }
     if (op === "delete") return;
     columns.forEach((name, at) => {
-      if (literals[keys.length + at] !== literals[keys.length + columns.length + at]) {
-        this.updatedColumns.add(name);
-      }
+      const now = literals[keys.length + columns.length + at];
+      if (literals[keys.length + at] === now) return;
+      this.updatedColumns.add(name);
+      if (now === "NULL") this.nulledColumns.add(name);
     });
     for (const [key, values] of this.#uniqueValues) {
       const [old, now] = valuesOf(key.columns).map((each) => each.join().toLowerCase()) as [string, string];

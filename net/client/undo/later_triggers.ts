@@ -122,11 +122,12 @@ function writtenRows(
   const assignments = updateOf(statement)?.assignments ?? [];
   const counterOf = (column: string): Counter | undefined =>
     counters.find((each) => each.rows === steps && each.column === column);
-  // An unconditional addition has the same effect on any value.
+  // An unconditional addition has the same effect on any value but NULL, which hides it.
   const added = assignments.filter(({ column, value }) =>
     !guards.includes(column) && isAddition(column, value)
   )
     .map(({ column }) => column);
+  const nulled = [...steps.rows.nulledColumns].filter((name) => added.includes(foldCase(name)));
   // A counter with another form, such as one that stops at zero, is certain if it followed its sum.
   const counted = assignments.filter(({ column, value }) =>
     !added.includes(column) && namesIn(value).some((name) => name === column || name === "select")
@@ -136,6 +137,7 @@ function writtenRows(
   const ops = !onlyAdds ? undefined : added.every(counterOf) ? [] : ["delete"] as const;
   const conditions = [
     ...changes(steps, [...guards, ...namesIn(tokens)].filter((name) => !exempt.includes(name)), ops),
+    ...nulled.map((name) => `${steps.reverts([name])} AND ${steps.exists(`${current(name)} IS NULL`)}`),
     ...counted.flatMap(({ column, isCertain }) =>
       changes(steps, [column], []).map((reverts) => `${reverts} AND NOT ${isCertain}`)
     ),

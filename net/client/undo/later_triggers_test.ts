@@ -337,6 +337,15 @@ const CASES: Readonly<Record<string, Case>> = {
       unrelated: isInsert ? add(9, 2) : "DELETE FROM ticket WHERE id = 4",
     }];
   })),
+  "an addition to a value that became NULL": {
+    schema: [
+      NUMBER,
+      trigger("removed", "DELETE ON ticket", "UPDATE customer SET n = n + 1 WHERE id = old.customer"),
+    ],
+    mistake: "UPDATE customer SET n = NULL WHERE id = 1",
+    related: "DELETE FROM ticket WHERE id = 1",
+    unrelated: "DELETE FROM ticket WHERE id = 4",
+  },
   "a copy in a later row": {
     schema: [
       ...NOTES,

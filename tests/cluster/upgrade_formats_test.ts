@@ -5,9 +5,10 @@ import { eventually, type NodeProcess, PRESENT_PROGRAM } from "./process_cluster
 import { walraft } from "./run_walraft.ts";
 import { lead, startAll, testUpgrades, UPGRADE_FLAGS } from "./upgrade_cluster.ts";
 
+/** Returns a failure's description instead of the rows, so that an assertion shows it. */
 async function rowsOf(node: NodeProcess, database: string): Promise<unknown> {
-  return (await node.request("POST", `/v1/databases/${database}/query`, { sql: "SELECT n FROM t" })).body
-    .rows;
+  const { body } = await node.request("POST", `/v1/databases/${database}/query`, { sql: "SELECT n FROM t" });
+  return body.rows ?? `${database} on ${node.name}: ${JSON.stringify(body)}`;
 }
 
 testUpgrades(
@@ -50,7 +51,10 @@ testUpgrades(
     // A node connects to its peers when it starts.
     await second.stop();
     second.start();
-    await eventually("the older nodes serve again", () => rowsOf(second, "main").then(Boolean, () => false));
+    await eventually(
+      "the older nodes serve again",
+      () => rowsOf(second, "main").then(Array.isArray, () => false),
+    );
     equal((await first.query("SELECT n FROM t", { timeout_ms: 500 })).status, 503);
     for (const node of cluster.nodes) await node.stop();
     for (const node of [first, second]) match(await node.printed, /upgrade earlier ones through 0\.14\.0/);

@@ -111,6 +111,8 @@ const CASES: Record<string, (cluster: ProcessCluster) => Promise<void>> = {
     const second = await renew();
     await revoke(first);
     await sqlite(owner.file, "CREATE TABLE t AS SELECT 7 AS x");
+    // The standby reads the file through the owner's mount, which cannot serve it while it stops.
+    await standby.logged(/Read a new token/);
     strictEqual(await owner.stop(), 0);
     await standby.logged(/Mounted/);
     strictEqual(await sqlite(standby.file, "SELECT x FROM t"), "7");

@@ -169,9 +169,14 @@ Deno.test("the database that replaced a named copy may be a copy too", async () 
     await scene.erase({ database: "kept" });
     await scene.run("DELETE FROM note");
     const { code, text } = await scene.erase();
-    strictEqual(code, 1);
-    match((await copiesOf(scene, "shop")).join(), copies.length > 0 ? /^kept\?,kept-undone/ : /^kept\?$/);
-    doesNotMatch(text, /walraft (drop|erase) kept /);
+    deepStrictEqual(
+      [code, await copiesOf(scene, "shop")],
+      [1, ["kept?", ...copies.map((copy, at) => at > 0 ? `${copy}?` : copy)]],
+      text,
+    );
+    const commands = copies.slice(0, 1).flatMap((copy) => [`drop ${copy}`, `erase ${copy}`]);
+    deepStrictEqual(text.match(/(?<=walraft )(?:drop|erase) kept\S*/g) ?? [], commands);
+    if (copies.length === 0) deepStrictEqual(await scene.follow(text), []);
 
     // The copy is unchanged since its last erasure, but that one preceded the original's.
     await scene.erase({ database: "kept" });

@@ -2,6 +2,7 @@ import { deepStrictEqual } from "node:assert/strict";
 
 /** The number of entries in each released section. A new entry belongs under "Unreleased". */
 const ENTRIES = {
+  "0.15.0": 57,
   "0.14.0": 147,
   "0.13.0": 20,
   "0.12.0": 9,
